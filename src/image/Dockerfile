@@ -13,7 +13,8 @@ ENV LANG=C.UTF-8 \
 # Since when it has its packages: `npm run update` sets it, and so has all that follows built anew.
 ARG UPDATED
 
-# Debian has one version of PostgreSQL. The others come from PostgreSQL's own repository, and nothing else does.
+# Debian has one version of PostgreSQL. The others come from PostgreSQL's own repository, and nothing else does, unless they are newer than
+# Debian's Patroni and pgBackRest. Of the extensions that every image has, some may have no package for a new version yet.
 # A fixed uid, so that volumes keep their owner when the image is rebuilt. Debian's default cluster is not created.
 # tzdata-legacy: clients still send names such as US/Eastern. en_US.UTF-8: dumps made with the official image name it.
 RUN groupadd --system --gid 999 postgres \
@@ -26,16 +27,16 @@ RUN groupadd --system --gid 999 postgres \
  && sed -i "s/^#\?create_main_cluster.*/create_main_cluster = false/" /etc/postgresql-common/createcluster.conf \
  && if ! apt-cache show "postgresql-${POSTGRES_VERSION}" > /dev/null 2>&1; then \
       release=$(. /etc/os-release && echo "$VERSION_CODENAME-pgdg"); \
+      tools=$([ "$POSTGRES_VERSION" -le 18 ] || echo patroni pgbackrest postgresql-common postgresql-client-common); \
       printf "Package: %s\nPin: release n=$release\nPin-Priority: %s\n\n" \
-        "*" -1 "postgresql-${POSTGRES_VERSION}* postgresql-client-${POSTGRES_VERSION} libpq5" 600 \
+        "*" -1 "postgresql-${POSTGRES_VERSION}* postgresql-client-${POSTGRES_VERSION} libpq5 $tools" 600 \
         > /etc/apt/preferences.d/pgdg; \
       /usr/share/postgresql-common/pgdg/apt.postgresql.org.sh -y; \
     fi \
  && apt-get install -y --no-install-recommends \
       "postgresql-${POSTGRES_VERSION}" patroni python3-etcd etcd-server etcd-client haproxy pgbackrest pgbouncer zstd curl socat \
- && for extension in cron partman pgaudit pgvector repack wal2json; do \
-      echo "postgresql-${POSTGRES_VERSION}-$extension"; \
-    done | xargs apt-get install -y --no-install-recommends \
+ && apt-cache pkgnames "postgresql-${POSTGRES_VERSION}-" | grep -Ex '[a-z]+-[0-9]+-(cron|partman|pgaudit|pgvector|repack|wal2json)' \
+    | xargs apt-get install -y --no-install-recommends \
  && rm -rf /var/lib/apt/lists/* /var/lib/postgresql/* /var/lib/etcd /var/cache/apt/* /var/log/apt /var/log/dpkg.log \
  && install -d -o postgres -g postgres -m 0700 \
       /var/lib/postgresql /var/lib/etcd /var/lib/pgbackrest /etc/postgres-cluster /run/postgres-cluster /run/postgresql /usr/local/share/trial \
@@ -48,8 +49,8 @@ ARG EXTENSIONS
 RUN if [ -n "$EXTENSIONS" ]; then \
       apt-get update; \
       for extension in $EXTENSIONS; do \
-        name=$(echo "$extension" | tr _ -); \
-        package=$(apt-cache search --names-only "^postgresql-$POSTGRES_VERSION-(pg)?$name(-[0-9.]+)?\$" | sort -V | tail -1 | cut -d " " -f 1); \
+        name=$(echo "${extension#pg_}" | tr _ -); \
+        package=$(apt-cache search --names-only "^postgresql-$POSTGRES_VERSION-(pg-?)?$name(-[0-9.]+)?\$" | sort -V | tail -1 | cut -d " " -f 1); \
         [ -n "$package" ] || { echo "Debian has no extension $extension for PostgreSQL $POSTGRES_VERSION."; exit 1; }; \
         apt-get install -y --no-install-recommends "$package" || exit 1; \
       done; \
@@ -61,7 +62,7 @@ USER postgres
 RUN initdb --no-sync --no-instructions --auth=peer -D /usr/local/share/trial
 
 COPY *.lua /usr/local/share/
-COPY --chmod=755 postgres-alive memory-bound /usr/local/bin/
+COPY --chmod=755 postgres-alive memory-bound initdb-ahead /usr/local/bin/
 COPY --chmod=755 *.py /usr/local/lib/postgres-cluster/
 # Containers can't write there, and would compile it at every start.
 USER root

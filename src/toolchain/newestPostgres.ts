@@ -1,4 +1,4 @@
-import { formerVersion, versions } from "../core/postgres/versions.ts";
+import { formerVersion, newestTried as newest } from "../core/postgres/versions.ts";
 import { baseImageFor } from "../place/buildImage.ts";
 
 /** PostgreSQL's own repository of packages: where Debian has no newer version, the image's build takes it from there. */
@@ -9,7 +9,6 @@ const patience = 5000;
 
 /** The newest version whose packages can be had from here. */
 export async function newestPostgres(): Promise<number> {
-  const newest = Math.max(...versions);
   if (baseImageFor(newest)) return newest;
   const answer = await fetch(packages, { method: "HEAD", signal: AbortSignal.timeout(patience) }).catch(
     () => undefined,

@@ -1,5 +1,6 @@
 import seventeen from "./17.json" with { type: "json" };
 import eighteen from "./18.json" with { type: "json" };
+import nineteen from "./19.json" with { type: "json" };
 
 /** One row of PostgreSQL's `pg_settings`. Limits are in `unit`. */
 export interface Parameter {
@@ -32,9 +33,13 @@ interface Catalogue {
 const catalogues: Readonly<Record<number, Catalogue>> = {
   17: seventeen as Catalogue,
   18: eighteen as Catalogue,
+  19: nineteen as Catalogue,
 };
 
 export const versions = Object.keys(catalogues).map(Number);
+
+/** The newest of which a release was asked, and not a candidate for one. */
+export const newestTried = Math.max(...versions.filter((each) => /^[\d.]+$/.test(catalogues[each]!.version)));
 
 /** Where nothing is said, as in all stack files from before there was a choice. */
 export const formerVersion = 17;

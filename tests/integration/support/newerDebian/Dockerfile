@@ -5,3 +5,9 @@ RUN sed -i s/trixie/forky/ /etc/apt/sources.list.d/debian.sources \
  && apt-get update \
  && DEBIAN_FRONTEND=noninteractive apt-get dist-upgrade -y \
  && rm -rf /var/lib/apt/lists/*
+# A version that is newer still waits in Debian's suite for experiments.
+ARG EXPERIMENTAL
+RUN [ -z "$EXPERIMENTAL" ] || { \
+      sed -i '0,/^Suites: forky/s//Suites: experimental forky/' /etc/apt/sources.list.d/debian.sources; \
+      printf 'Package: src:postgresql-%s postgresql-%s-*\nPin: release a=experimental\nPin-Priority: 600\n' "$EXPERIMENTAL" "$EXPERIMENTAL" \
+        > /etc/apt/preferences.d/experimental; }
