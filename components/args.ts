@@ -21,12 +21,14 @@ export interface ClusterArgs {
     };
     /** Where it runs, if there are several `hosts`. Allowed: the name of one of `hosts`. */
     readonly host?: string;
-    /** Its version of PostgreSQL, during an upgrade: nodes with another version than the cluster's follow the others. `upgrade` sets it. Allowed: 17, 18. Default: the cluster's. */
-    readonly postgres?: 17 | 18;
+    /** Its version of PostgreSQL, during an upgrade: nodes with another version than the cluster's follow the others. `upgrade` sets it. Allowed: 17, 18, 19. Default: the cluster's. */
+    readonly postgres?: 17 | 18 | 19;
     /** Mode logical only. A subscriber's port on the host. Allowed: a whole number from 1 to 65535. */
     readonly port?: number;
     /** Mode logical only. On a standby of the publisher: the publisher. Allowed: the publisher's name. */
     readonly follows?: string;
+    /** Mode logical only. The node whose task it has got by an upgrade: `publisher`, `subscribers`, outputs and backups go on with that name. `upgrade` sets it. Allowed: the name of a present or former node. */
+    readonly succeeds?: string;
   }[];
   /** The Docker hosts that the cluster spans: three or more, of which some may be without a node; see [hosts.md](hosts.md). Default: all of it is on the Engine in use. */
   readonly hosts?: readonly {
@@ -94,8 +96,8 @@ export interface ClusterArgs {
   };
   /** Subnet of the containers' network: for a host beside a VPN, or where Docker has no free network. Allowed: an IPv4 subnet that nobody else uses, /8 to /28: 10.80.0.0/24. Default: a free one. */
   readonly subnet?: string;
-  /** PostgreSQL's major version. Allowed: 17, 18. Default: `17`. */
-  readonly postgres?: 17 | 18;
+  /** PostgreSQL's major version. Allowed: 17, 18, 19. Default: `17`. */
+  readonly postgres?: 17 | 18 | 19;
   /** Since when the image has its packages. Allowed: a date; `npm run update` sets it: 2026-12-20. */
   readonly updated?: string;
   /** Mode logical only. The node whose tables are published. */

@@ -1,6 +1,7 @@
 import * as pulumi from "@pulumi/pulumi";
 import { capabilities } from "../src/capabilities.ts";
 import { loginsOf } from "../src/core/plan.ts";
+import { taskOf } from "../src/core/spec.ts";
 import { caFileOf } from "../src/entrance/caFile.ts";
 import { connectionString, containerConnectionString } from "../src/entrance/connectionString.ts";
 import type { Credentials } from "../src/entrance/credentials.ts";
@@ -46,7 +47,7 @@ export function outputsOf(
   const stringOf = (name: string, database: string, password: pulumi.Output<string>) =>
     secret(password, (its) => connectionString({ ...plan, owner: name, database }, plan.port, its, caFile));
   const logins = loginsOf(spec).map(({ name, database }) => [name, stringOf(name, database, roles[name]!)] as const);
-  const subscribers = spec.nodes.flatMap(({ name, port }) => (port ? [[name, stringTo(port)] as const] : []));
+  const subscribers = spec.nodes.flatMap((node) => (node.port ? [[taskOf(node), stringTo(node.port)] as const] : []));
   const entrances = capabilities.flatMap((each) => each.entrances?.(spec) ?? []);
   const further = entrances.flatMap(({ name, port, inside }) => [
     [`${name}ConnectionString`, stringTo(port)],

@@ -76,7 +76,9 @@ export async function foresee(declared: Declared, image: string, { recorded, isP
   const before = await withPresentSettings(former);
   const changes = compare(before, declared);
   const [refused, losses, differs] = await Promise.all([
-    whyRefused(before, declared, changes).then((why) => why ?? (isPreview ? whyInvalid(former, declared) : undefined)),
+    whyRefused(before, declared, changes, isPreview).then(
+      (why) => why ?? (isPreview ? whyInvalid(former, declared) : undefined),
+    ),
     lossesOf(before, declared, changes, image),
     differencesOf(former),
   ]);
@@ -101,10 +103,16 @@ async function differencesOf({ plan }: ClusterRecord): Promise<readonly string[]
   return mended.map(({ node, detail }) => (node ? `${node}: ${detail}` : detail));
 }
 
-async function whyRefused(before: Declared, declared: Declared, changes: Changes): Promise<string | undefined> {
+async function whyRefused(
+  before: Declared,
+  declared: Declared,
+  changes: Changes,
+  isPreview: boolean,
+): Promise<string | undefined> {
   const refused = changes.list.filter(({ cost }) => cost === "refused");
   if (refused.length === 0) return whyNotNow(before, declared, changes);
-  return renderChanges({ list: refused }).trimEnd();
+  const ways = await Promise.all(live.map(({ instead }) => instead?.(before, declared, isPreview)));
+  return [renderChanges({ list: refused }).trimEnd(), ...ways].filter(Boolean).join("\n");
 }
 
 /** In PostgreSQL's own words about edited parameters, or whose a folder is. */

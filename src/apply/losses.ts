@@ -12,14 +12,16 @@ import { type Container, unlessSilent } from "../place/container.ts";
  * on another host.
  */
 export async function lossesOfLeaders(plan: ClusterPlan, former = plan): Promise<readonly Change[]> {
-  const found = plan.scopes.map(async (scope) => {
-    const leader = await new Patroni(plan, scope).leader();
-    if (leader === undefined) return [];
-    const hasOthers = scope.nodes.some((node) => node !== leader.name);
-    const before = containerOf(former, leader.name);
-    const isThere = await before.inspect().catch(unlessSilent);
-    return lossesOn(leader.name, isThere ? before : containerOf(plan, leader.name), hasOthers);
-  });
+  const found = plan.scopes
+    .filter(({ follows }) => !follows)
+    .map(async (scope) => {
+      const leader = await new Patroni(plan, scope).leader();
+      if (leader === undefined) return [];
+      const hasOthers = scope.nodes.some((node) => node !== leader.name);
+      const before = containerOf(former, leader.name);
+      const isThere = await before.inspect().catch(unlessSilent);
+      return lossesOn(leader.name, isThere ? before : containerOf(plan, leader.name), hasOthers);
+    });
   return (await Promise.all(found)).flat();
 }
 

@@ -16,32 +16,40 @@ const local = "unix:///var/run/docker.sock";
 export async function provideImage(): Promise<void> {
   const image: ImageBuild = JSON.parse(required("IMAGE"));
   const here = engineAt();
+  const others = required("OTHERS").split(" ").filter(Boolean);
   const silence = await whySilent(here);
   if (silence) {
-    const other = await findSource(image.name);
+    const other = await findSource(image.name, others);
     if (other === undefined) throw new UserError(`Nobody who answers has the image ${image.name}: ${silence}`);
     say(`this host does not answer, and keeps the image that it has: ${silence}`);
     process.stdout.write((await imageId(other, image.name))!);
     return;
   }
-  if ((await imageId(here, image.name)) === undefined) {
-    const source = (await findSource(image.name)) ?? (await answers(local)) ?? here;
-    if ((await imageId(source, image.name)) === undefined) await buildImage(source, image, say);
-    if (source !== here) await copy(source, here, image.name);
-  }
+  await bringImage(here, image, others, say);
   const id = await imageId(here, image.name);
   if (id === undefined) throw new Error(`the Engine has not got the image ${image.name}`);
   process.stdout.write(id);
 }
 
-async function copy(source: Docker, here: Docker, name: string): Promise<void> {
-  say("copies the image");
+/** `others`: Engines of the cluster's hosts, as in DOCKER_HOST. */
+export async function bringImage(
+  here: Docker,
+  image: ImageBuild,
+  others: readonly string[],
+  tell: (line: string) => void,
+): Promise<void> {
+  const { name } = image;
+  if (await imageId(here, name)) return;
+  const source = (await findSource(name, others)) ?? (await answers(local)) ?? here;
+  if ((await imageId(source, name)) === undefined) await buildImage(source, image, tell);
+  if (await imageId(here, name)) return;
+  tell("copies the image");
   const answer = await here.loadImage(await source.getImage(name).get());
   await new Promise<void>((resolve, reject) => answer.on("error", reject).on("end", resolve).resume());
 }
 
-async function findSource(name: string): Promise<Docker | undefined> {
-  for (const other of [local, ...required("OTHERS").split(" ").filter(Boolean)]) {
+async function findSource(name: string, others: readonly string[]): Promise<Docker | undefined> {
+  for (const other of [local, ...others]) {
     const engine = await answers(other);
     if (engine && (await imageId(engine, name)) !== undefined) return engine;
   }

@@ -6,7 +6,6 @@ import { live } from "../live.ts";
 import { forgetArbiters } from "../nodes/arbiter.ts";
 import type { Container } from "../place/container.ts";
 import type { Connections } from "../place/sql.ts";
-import { settleEntrance } from "../upgrade/entrance.ts";
 
 /** Brings what a Patroni cluster has to what is declared: who decides, roles, databases, and what capabilities add. */
 export async function settleLeader(
@@ -21,7 +20,6 @@ export async function settleLeader(
   const ask: Leader["ask"] = (work, database) => connections.use(container, work, database);
   const passwords = secrets?.roles ?? {};
   await ask((client) => ensureRoles(client, plan.owner, secrets, mend));
-  if (!plan.logical) await ask((client) => settleEntrance(client, plan, scope, mend));
   for (const { settle } of live) {
     await settle?.(
       { plan, scope, container, isEntrance: isEntrance(plan, scope.name), ask, connections, passwords },

@@ -101,7 +101,7 @@ export const backups: Capability = {
       path: paths.repositoryFolder,
       parts: ["archive", "backup"],
     };
-    return [versionOf(spec), otherVersionOf(spec) ?? []].flat().map((version) =>
+    return [versionOf(spec), otherVersionOf(spec) ?? []].flat().map((version, index) =>
       planContainer(spec, "backup", {
         name: keeperOf(spec, version),
         command: ["backup"],
@@ -110,7 +110,7 @@ export const backups: Capability = {
         metrics: { port: 8010 },
         cpuShares: 256,
         startsServers: version,
-        ...(host && { host, published: publishedByBackup(internalPorts!) }),
+        ...(host && { host, published: publishedByBackup(internalPorts!, index) }),
       }),
     );
   },
@@ -161,7 +161,7 @@ export const backups: Capability = {
 
 /** Each version of PostgreSQL has a container, which proves its backups by restoring them. */
 const keeperOf = (spec: Pick<ClusterSpec, "postgres">, version: number): string =>
-  version === versionOf(spec) ? "backup" : `backup-v${version}`;
+  version === versionOf(spec) ? "backup" : "backup-other";
 
 /** That of a Patroni cluster. */
 export function keeperFor(plan: Pick<ClusterPlan, "nodes" | "postgres">, scope: string): string {

@@ -1,4 +1,4 @@
-import { type Address, type Service, services } from "../core/addresses.ts";
+import { type Address, hostAndPort, type Service, services } from "../core/addresses.ts";
 import { addressOf, paths } from "../core/paths.ts";
 import type { BackupsSpec } from "./capability.ts";
 
@@ -53,7 +53,7 @@ export function renderArchiving(
     ...Object.fromEntries(
       stanzas.map(([stanza, own = repository]) => [
         stanza,
-        { ...data("pg1"), ...(own.host !== repository.host && address("repo1", own)) },
+        { ...data("pg1"), ...(hostAndPort(own) !== hostAndPort(repository) && address("repo1", own)) },
       ]),
     ),
   });

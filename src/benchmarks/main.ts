@@ -18,6 +18,7 @@ import { importContestants } from "./import.ts";
 import { poolContestants } from "./pool.ts";
 import { type Benchmark, type Run, seconds } from "./run.ts";
 import { newSubscriber } from "./subscriber.ts";
+import { copyContestants, followingContestants, pauseContestants } from "./upgrade.ts";
 
 /** Against the better of both. */
 const newSubscriberTargets = ["create subscription", "pg_createsubscriber"].map((over) => ({
@@ -140,6 +141,24 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
     unit: "s",
     targets: [{ of: "npm run import", over: "pg_dump and pg_restore", atMost: 1.2 }],
     contestants: importContestants,
+  },
+  upgrade: {
+    title: "17 ⇄ 18 with 50 clients on the pool: longest gap in acknowledged writes",
+    unit: "s",
+    targets: ["--finish", "--back"].map((of) => ({ of, atMost: 1.2 })),
+    contestants: pauseContestants,
+  },
+  "upgrade-copy": {
+    title: "1 GB from 17 to 18 (ours: every row compared)",
+    unit: "s",
+    targets: [{ of: "npm run upgrade", over: "pg_dump | pg_restore", atMost: 1.2 }],
+    contestants: copyContestants,
+  },
+  "upgrade-burden": {
+    title: "99th percentile of transactions on the primary with 17",
+    unit: "ms",
+    targets: ["while 18 follows", "while it is copied"].map((of) => ({ of, over: "nobody follows", atMost: 1.5 })),
+    contestants: followingContestants,
   },
   pool: {
     title: "a transaction of pgbench, 500 clients at once",

@@ -162,6 +162,11 @@ function createProgram(done: (exitCode: number) => void): Command {
     .option("--back", "return to the former version, with all that was written since")
     .option("--done", "remove the nodes with the former version; their data stays")
     .option("--abandon", "before --finish: remove the nodes with the new version")
+    .option("--no-rehearsal", "with --to: don't try it on the newest backup first, as after a preview")
+    .option(
+      "--allow-data-loss",
+      "with --finish or --back: a consumer of changes that is away misses what it has not read",
+    )
     .action(async ({ stack, ...options }) => {
       const { upgrade } = await import("./upgrade.ts");
       done(await upgrade({ stack: await requireStack(stack), ...options }));

@@ -1,25 +1,25 @@
 import { join } from "node:path";
+import { say } from "../apply/environment.ts";
 import { leaveRecord } from "../apply/record.ts";
-import { settleLeader } from "../apply/settleLeader.ts";
-import { isSpread } from "../core/addresses.ts";
 import { run } from "../core/command.ts";
-import { type ClusterPlan, entranceScope } from "../core/plan.ts";
 import { planCluster } from "../core/planCluster.ts";
-import { formerVersion, otherVersionOf, versionOf, versions } from "../core/postgres/versions.ts";
-import { loadSpecFromFile } from "../core/read/fromFile.ts";
-import { type ClusterSpec, stackConfigPath } from "../core/spec.ts";
+import { otherVersionOf, versionOf, versions } from "../core/postgres/versions.ts";
+import { readStackFile } from "../core/read/fromFile.ts";
+import { stackConfigPath } from "../core/spec.ts";
 import { UserError } from "../core/userError.ts";
-import type { Mend } from "../health/live.ts";
-import { live } from "../live.ts";
-import { Connections } from "../place/sql.ts";
-import { prepare } from "../toolchain/prepare.ts";
+import { dataVolumes } from "../nodes/volumes.ts";
+import { containerOf, enginesOf } from "../place/cluster.ts";
+import { explain } from "../place/explain.ts";
+import { type Prepared, prepare } from "../toolchain/prepare.ts";
 import { projectDir } from "../toolchain/project.ts";
 import { createProgress, duration } from "../toolchain/run.ts";
-import { declareEntrance, declareOthers, withdraw } from "../upgrade/declare.ts";
-import { readEntrance } from "../upgrade/entrance.ts";
-import { followAll, takePublications, takeRoles } from "../upgrade/follow.ts";
-import { endFollowing, followBack, moveWrites } from "../upgrade/moveWrites.ts";
-import { ask, findSide, type Side } from "../upgrade/sides.ts";
+import { replaceFile } from "../toolchain/stack.ts";
+import { readStackState } from "../toolchain/state.ts";
+import { specOf, withOthers, withoutOthers, withVersion } from "../upgrade/declare.ts";
+import { forecast, renderForecast } from "../upgrade/forecast.ts";
+import { settleFollowers, settleWrites } from "../upgrade/moveWrites.ts";
+import { awaitSlotsOnStandbys, follow, forgetFormer, move, wasCutOff, withPairs } from "../upgrade/steps.ts";
+import { appliedBefore } from "./applied.ts";
 import { interruptibly } from "./signals.ts";
 import { up } from "./up.ts";
 
@@ -31,159 +31,147 @@ export interface UpgradeOptions {
   readonly back?: boolean;
   readonly done?: boolean;
   readonly abandon?: boolean;
+  /** False where a preview has done it. */
+  readonly rehearsal?: boolean;
+  /** Whether a consumer of changes that is not connected may miss what its slot has. */
+  readonly allowDataLoss?: boolean;
 }
 
 /**
  * Moves a cluster to another version of PostgreSQL: nodes with that follow the present ones, then clients write there, and the former
  * ones follow. Each step can be run again, and goes on where it was cut off.
  */
-export async function upgrade({ stack, to, finish, back, done, abandon }: UpgradeOptions): Promise<number> {
-  if ([to, finish, back, done, abandon].filter(Boolean).length !== 1)
+export async function upgrade(options: UpgradeOptions): Promise<number> {
+  const { stack, to, finish, back, done, abandon } = options;
+  if ([to !== undefined, finish, back, done, abandon].filter(Boolean).length !== 1)
     throw new UserError(
       "Say what to do: --to makes nodes with another version, which follow; --finish has clients write there, --back returns, --done removes the nodes that only follow, and --abandon gives up before --finish.",
     );
-  await prepare({ pulumi: true, docker: "answers", stack });
-  const spec = await loadSpecFromFile(projectDir, stack);
-  refuseUnable(spec);
-  const file = join(projectDir, stackConfigPath(stack));
-  if (to !== undefined) return begin(spec, file, to);
-  if (othersOf(spec).length === 0)
-    throw new UserError(
-      `No upgrade of ${stack} is under way. To begin one: ${run("upgrade")} --stack ${stack} --to ${versions.at(-1)}`,
-    );
-  return finish || back ? move(spec, file, back === true) : end(spec, file, abandon === true);
+  if (to !== undefined && !versions.includes(to))
+    throw new UserError(`--to takes one of the versions ${versions.join(", ")}.`);
+  const prepared = await prepare({ pulumi: true, docker: "answers", stack });
+  const { other, plan } = read(stack);
+  if (other !== undefined && (await wasCutOff(plan))) await settle(stack);
+  if (to !== undefined) return begin(options, to, prepared);
+  if (other !== undefined) return finish || back ? moveWrites(options) : end(options);
+  // The file is edited first, so that may be all that an earlier run has done.
+  if (done || abandon) return apply(stack);
+  throw new UserError(`No upgrade of ${stack} is under way. To begin one: ${command(stack)} --to VERSION`);
 }
 
-/** Nodes with another version than the cluster's. */
-const othersOf = ({ nodes }: ClusterSpec) => nodes.filter(({ postgres }) => postgres !== undefined);
+const command = (stack: string) => `${run("upgrade")} --stack ${stack}`;
 
-function refuseUnable(spec: ClusterSpec): void {
-  const { stack, mode } = spec;
-  if (mode === "logical")
-    throw new UserError(
-      `${stack} is in mode logical, whose nodes can't be upgraded in this way yet. Nothing was changed.`,
-    );
-  if (isSpread(spec))
-    throw new UserError(`${stack} spans several hosts, and can't be upgraded in this way yet. Nothing was changed.`);
+const apply = (stack: string) => up({ stack, yes: true, rest: [] });
+
+/** What a stack's file says, or would say. `present`: the version that clients reach. */
+function read(stack: string, text = readStackFile(projectDir, stack)) {
+  const spec = specOf(stack, text);
+  return { text, spec, plan: planCluster(spec), present: versionOf(spec), other: otherVersionOf(spec) };
 }
 
-async function begin(spec: ClusterSpec, file: string, to: number): Promise<number> {
-  const { stack } = spec;
-  const present = versionOf(spec);
-  const [other] = othersOf(spec);
-  if (!versions.includes(to))
-    throw new UserError(`There is no image with PostgreSQL ${to}. There are ${versions.join(", ")}.`);
-  if (to === present) throw new UserError(`${stack} has PostgreSQL ${to}. Nothing was changed.`);
-  if (other && other.postgres !== to)
-    throw new UserError(`An upgrade to PostgreSQL ${other.postgres} is under way. End it first: --abandon, or --done.`);
-  if (!other) declareOthers(file, spec, to);
-  const code = await up({ stack, yes: true, rest: [] });
+function write(stack: string, text: string, what: string): void {
+  replaceFile(join(projectDir, stackConfigPath(stack)), text);
+  say(`${stackConfigPath(stack)}: ${what}`);
+}
+
+async function begin({ stack, rehearsal }: UpgradeOptions, to: number, prepared: Prepared): Promise<number> {
+  const { other } = read(stack);
+  if (other !== undefined && other !== to) throw new UserError(`An upgrade is under way. ${whatNext(stack)}`);
+  const code =
+    (other === undefined && (await declareOthers(stack, to, rehearsal !== false, prepared))) || (await apply(stack));
   if (code !== 0) return code;
-  await using connections = new Connections();
-  const { from, to: next } = await sidesOf(planCluster(await loadSpecFromFile(projectDir, stack)), connections);
-  await followAll(from, next, createProgress());
-  say(
-    `${next.scope.nodes.join(", ")} follow, with PostgreSQL ${to}. When writes may pause for a second: ${run("upgrade")} --stack ${stack} --finish`,
+  await withPairs(read(stack).plan, (pairs) => follow(pairs, createProgress())).catch(
+    withAdvice("Clients go on as before. The same command goes on from here."),
   );
+  say(whatNext(stack));
   return 0;
 }
 
-/** Who has the clients, by the stack's file, and who follows. */
-async function sidesOf(
-  plan: ClusterPlan,
-  connections: Connections,
-): Promise<{ readonly from: Side; readonly to: Side }> {
-  const entrance = entranceScope(plan);
-  const other = plan.scopes.find(({ follows }) => follows)!;
-  const [from, to] = await Promise.all([entrance, other].map((scope) => findSide(plan, scope, connections)));
-  return { from: from!, to: to! };
+const withAdvice = (advice: string) => (cause: unknown) => {
+  const isCutOff = /^(Connection terminated|Client has encountered a connection error)/.test((cause as Error).message);
+  throw new UserError(`${isCutOff ? "A server has ended meanwhile." : explain(cause)}\n${advice}`, { cause });
+};
+
+/** Unless something is in the way. Returns an exit code. */
+async function declareOthers(stack: string, to: number, rehearses: boolean, prepared: Prepared): Promise<number> {
+  const applied = appliedBefore((await readStackState(prepared, stack)).resources);
+  if (!applied) throw new UserError(`${stack} does not run. What to do: ${run("up")} --stack ${stack}`);
+  const present = versionOf(applied.spec);
+  if (to === present) throw new UserError(`${stack} has PostgreSQL ${to}. Nothing was changed.`);
+  const written = read(stack);
+  specOf(stack, withVersion(stack, written.text, to)); // it has each setting
+  if (written.present !== present)
+    write(stack, withVersion(stack, written.text, present), `postgres is ${present} until --finish`);
+  const code = await apply(stack);
+  if (code !== 0) return code;
+  const declared = read(stack);
+  const volumes = await Promise.all(
+    (await enginesOf(declared.plan)).map((engine) => dataVolumes(declared.plan, engine)),
+  );
+  const taken = volumes.flat().map(({ name }) => name.slice(`${stack}-`.length, -"-data".length));
+  const both = read(stack, withOthers(stack, declared.text, to, taken));
+  const found = await forecast(declared, to, createProgress(), rehearses);
+  if (found.obstacles.length > 0) throw new UserError(`${renderForecast(found, to)}\nNothing was begun.`);
+  say(renderForecast(found, to));
+  await forgetFormer(both.plan);
+  write(stack, both.text, `as many nodes again, with PostgreSQL ${to}`);
+  return 0;
 }
 
-/** Pure. With the other version as the cluster's. */
-function turned(spec: ClusterSpec, version: number): ClusterSpec {
-  const present = versionOf(spec);
-  const nodes = spec.nodes.map(({ postgres = present, ...node }) => ({
-    ...node,
-    ...(postgres !== version && { postgres }),
-  }));
-  const { postgres: _, ...others } = spec;
-  return { ...others, nodes, ...(version !== formerVersion && { postgres: version }) };
+function whatNext(stack: string): string {
+  const { present, other } = read(stack);
+  const [there, gone] = other! > present ? ["--finish", "--abandon"] : ["--back", "--done"];
+  return `Clients write to PostgreSQL ${present}, and ${other} follows.
+  To have them write there, after a pause of about a second: ${command(stack)} ${there}
+  To remove its nodes: ${command(stack)} ${gone}`;
 }
 
 /** Clients write to the nodes with the other version from then on, and those of before follow. */
-async function move(spec: ClusterSpec, file: string, back: boolean): Promise<number> {
-  const { stack } = spec;
-  const [present, next] = [versionOf(spec), otherVersionOf(spec)!];
-  await using connections = new Connections();
-  const { from, to } = await sidesOf(planCluster(spec), connections);
+async function moveWrites({ stack, back = false, allowDataLoss = false }: UpgradeOptions): Promise<number> {
+  const { plan, present, other } = read(stack);
+  const progress = createProgress();
   // Otherwise this was done, and may have been cut off before its end.
-  const isLeft = back === next < present;
-  // Ctrl-C must not leave clients waiting.
-  const interruption = await interruptibly(async (interrupted) => {
-    if (isLeft) await lead(spec, file, from, to);
-    return interrupted.reason as number | undefined;
-  });
-  if (interruption) {
-    say("Interrupted: the writes have moved. The same command completes it.");
-    return interruption;
+  if (back === other! < present) {
+    // Ctrl-C must not leave clients waiting: once the pause has begun, this goes on to its end.
+    const [moved] = await Promise.allSettled([
+      withPairs(plan, (pairs) => move(pairs, allowDataLoss, interruptibly, progress)),
+    ]);
+    if (moved.status === "fulfilled") {
+      const { paused, twice } = moved.value;
+      say(`Writes paused for ${duration(paused)}.`);
+      if (twice.length > 0) say(`The reader of slot ${twice.join(", ")} may get the last changes a second time.`);
+    }
+    await interruptibly(() => settle(stack));
+    if (moved.status === "rejected" && read(stack).present === present)
+      withAdvice(`Clients go on writing to PostgreSQL ${present}.`)(moved.reason);
   }
-  await (isLeft ? followBack(from, to) : followBack(to, from));
-  const code = await up({ stack, yes: true, rest: [] });
+  const code = await apply(stack);
   if (code !== 0) return code;
-  const [leads, follows] = isLeft ? [next, present] : [present, next];
-  const [other, way] = [follows > leads ? "--finish" : "--back", `${run("upgrade")} --stack ${stack}`];
-  say(
-    `Clients write to PostgreSQL ${leads}, and ${follows} follows. To have them write there: ${way} ${other}. To remove its nodes: ${way} ${follows > leads ? "--abandon" : "--done"}`,
-  );
+  await withPairs(read(stack).plan, (pairs) => awaitSlotsOnStandbys(pairs, progress));
+  say(whatNext(stack));
   return 0;
 }
 
-/** Moves the writes, unless an earlier run was cut off just after that. */
-async function lead(spec: ClusterSpec, file: string, from: Side, to: Side): Promise<void> {
-  const next = otherVersionOf(spec)!;
-  if ((await ask(to, readEntrance)) !== "open") {
-    const progress = createProgress();
-    await progress.step(`Waiting until PostgreSQL ${next} is as safe`, (update) =>
-      Promise.all(live.map(({ depend }) => depend?.(to.plan, to.scope.name, update))),
-    );
-    const prepare = async () => {
-      await takeRoles(from, to);
-      await takePublications(from, to);
-      // A consumer's slot is there before the first write.
-      const plan = planCluster(turned(spec, next));
-      const make: Mend = async (_, work) => void (await work());
-      await settleLeader(plan, entranceScope(plan), to.container, to.connections, undefined, make);
-    };
-    say(`Writes paused for ${duration(await moveWrites(from, to, prepare, progress))}.`);
+/** Wherever a move has ended: clients write to one version, the stack's file says which, and the other one follows. */
+async function settle(stack: string): Promise<void> {
+  const { plan, text, other } = read(stack);
+  if (await withPairs(plan, settleWrites)) {
+    const moved = read(stack, withVersion(stack, text, other!));
+    await leaveRecord({ ...moved, found: `PostgreSQL ${other} leads` });
+    write(stack, moved.text, `postgres is ${other} now`);
   }
-  declareEntrance(file, spec.stack, next);
-  const moved = await loadSpecFromFile(projectDir, spec.stack);
-  await leaveRecord({ spec: moved, plan: planCluster(moved), found: `PostgreSQL ${next} leads` });
+  await withPairs(read(stack).plan, settleFollowers);
 }
 
-/** Removes the nodes that only follow. Their volumes stay. */
-async function end(spec: ClusterSpec, file: string, abandon: boolean): Promise<number> {
-  const { stack } = spec;
-  const others = othersOf(spec);
-  if (abandon !== others[0]!.postgres! > versionOf(spec))
-    throw new UserError(
-      abandon
-        ? `Clients of ${stack} write to the new version. To return: --back. To remove the former nodes: --done. Nothing was changed.`
-        : `Clients of ${stack} don't write to the new version yet. To have them do so: --finish. To give up: --abandon. Nothing was changed.`,
-    );
-  await using connections = new Connections();
-  const { from, to } = await sidesOf(planCluster(spec), connections);
-  await endFollowing(from, to);
-  withdraw(
-    file,
-    stack,
-    others.map(({ name }) => name),
-  );
-  const code = await up({ stack, yes: true, allowDataLoss: true, rest: [] });
+/** Removes the nodes that only follow, which need not run. Their volumes stay. */
+async function end({ stack, abandon = false }: UpgradeOptions): Promise<number> {
+  const { plan, text, present, other } = read(stack);
+  if (abandon !== other! > present) throw new UserError(`Nothing was changed. ${whatNext(stack)}`);
+  const leaving = plan.scopes.filter(({ follows }) => follows).flatMap(({ nodes }) => nodes);
+  write(stack, withoutOthers(stack, text), `without ${leaving.join(", ")}`);
+  const code = await apply(stack);
   if (code !== 0) return code;
-  const volumes = to.plan.nodes.filter(({ scope }) => scope === to.scope.name).map(({ keeps }) => keeps.volume);
-  say(`Their data is still there. If nobody needs it: docker volume rm ${volumes.join(" ")}`);
+  const removals = leaving.map((name) => `${containerOf(plan, name).typed("volume rm")}-data`);
+  say(`Their data is still there. If nobody needs it: ${removals.join("; ")}`);
   return 0;
 }
-
-const say = (line: string) => void process.stderr.write(`${line}\n`);

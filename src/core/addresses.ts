@@ -46,10 +46,19 @@ export const hostAndPort = ({ host, port }: Address): string => `${host}:${port}
 
 type Published = NonNullable<ContainerPlan["published"]>;
 
-/** `first` is the stack's `internalPorts`; `index` counts the nodes of one host. */
+/** As many nodes as `internalPorts` has room for. */
+export const nodesOnHost = 4;
+
+/** `first` is the stack's `internalPorts`. */
 export const publishedByArbiter = (first: number): Published => ({ etcd: first, peers: first + 1 });
-export const publishedByBackup = (first: number): Published => ({ archive: first + 2 });
-export function publishedByNode(first: number, index: number): Published {
-  const own = first + 4 + 4 * index;
+/** `index`: 1 for the second one that there is during an upgrade. */
+export const publishedByBackup = (first: number, index: number): Published => ({ archive: first + 2 + index });
+
+/**
+ * `index` counts the nodes of one host that have this version of PostgreSQL. Each version counts from the other end than the one before it:
+ * so a node keeps its ports when those of an upgrade come and go.
+ */
+export function publishedByNode(first: number, index: number, version: number): Published {
+  const own = first + 4 + 4 * (version % 2 === 1 ? index : nodesOnHost - 1 - index);
   return { postgres: own, patroni: own + 1, role: own + 2, archive: own + 3 };
 }

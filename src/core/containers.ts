@@ -54,9 +54,9 @@ export const entranceOf = ({ publishAddress }: Pick<ClusterSpec, "publishAddress
 export function planNode(spec: ClusterSpec, node: NodeSpec): NodePlan {
   const { stack, mode, nodes, internalPorts } = spec;
   const { name, resources, follows, host } = node;
-  const index = nodes.filter((each) => each.host === host).indexOf(node);
+  const index = nodes.filter((each) => each.host === host && each.postgres === node.postgres).indexOf(node);
   const version = versionOfNode(spec, node);
-  const onHost = host && { host, published: publishedByNode(internalPorts!, index) };
+  const onHost = host && { host, published: publishedByNode(internalPorts!, index, version) };
   return {
     ...planContainer(spec, "node", { name, command: ["node"], metrics: { port: 8008 }, ...onHost }),
     keeps: { volume: `${stack}-${name}-data`, path: paths.dataVolume, forGood: true },

@@ -90,8 +90,8 @@ export interface ScopePlan {
   readonly stanza: string;
   /** Patroni's dynamic configuration (`patronictl show-config`), as YAML: the settings of all of the scope's nodes. */
   readonly settings: string;
-  /** They have another version of PostgreSQL than the cluster, and follow it: clients don't reach them. */
-  readonly follows?: true;
+  /** They have another version of PostgreSQL than the cluster, and follow the Patroni cluster of this name: clients don't reach them. */
+  readonly follows?: string;
 }
 
 /** What Patroni calls the nodes with one version, where one of them leads the others. */

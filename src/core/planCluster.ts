@@ -6,15 +6,15 @@ import { isSpread, reach } from "./addresses.ts";
 import type { At } from "./capability.ts";
 import { planArbiters, planNode, planProxies } from "./containers.ts";
 import { type ClusterPlan, type ContainerPlan, isEntrance, type NodePlan, planOf, scopeOf } from "./plan.ts";
-import { versionOf } from "./postgres/versions.ts";
+import { versionOf, versionOfNode } from "./postgres/versions.ts";
 import { renderSettings } from "./settings.ts";
-import type { ClusterSpec, NodeSpec } from "./spec.ts";
+import { type ClusterSpec, type NodeSpec, ownNodes, taskOf } from "./spec.ts";
 
 /** Pure: the same spec gives the same plan, byte for byte. */
 export function planCluster(spec: ClusterSpec): ClusterPlan {
   const { stack, database, hosts } = spec;
   const nodes = spec.nodes.map((node) => planNode(spec, node));
-  const listeners = planListeners(spec, nodes);
+  const listeners = planListeners(spec);
   const arbiters = planArbiters(spec);
   const containers = [
     ...nodes,
@@ -26,7 +26,7 @@ export function planCluster(spec: ClusterSpec): ClusterPlan {
   const scopes = [...new Set(nodes.map(({ scope }) => scope))].map((name) => {
     const stanza = stanzaOf(spec, name);
     const own = nodes.filter(({ scope }) => scope === name).map((node) => node.name);
-    const follows = !spec.logical && !isEntrance(spec, name);
+    const follows = followedBy(spec, name);
     const settings = renderSettings(settingsOf(spec, name), stanza);
     return { name, nodes: own, stanza, settings, ...(follows && { follows }) };
   });
@@ -48,8 +48,18 @@ export function planCluster(spec: ClusterSpec): ClusterPlan {
 }
 
 /** A repository has backups of one version under each name. In mode logical, each node is a cluster, and is called after it. */
-const stanzaOf = (spec: ClusterSpec, scope: string): string =>
-  spec.mode === "logical" ? scopeOf(`${spec.stack}-${scope}`, versionOf(spec)) : scope;
+function stanzaOf(spec: ClusterSpec, scope: string): string {
+  if (!spec.logical) return scope;
+  const node = spec.nodes.find(({ name }) => name === scope)!;
+  return scopeOf(`${spec.stack}-${taskOf(node)}`, versionOfNode(spec, node));
+}
+
+/** During an upgrade: the Patroni cluster with the same task, and the version that clients reach. */
+function followedBy(spec: ClusterSpec, scope: string): string | undefined {
+  if (!spec.logical) return isEntrance(spec, scope) ? undefined : scopeOf(spec.stack, versionOf(spec));
+  const node = spec.nodes.find(({ name }) => name === scope)!;
+  return ownNodes(spec.nodes).find((each) => each !== node && taskOf(each) === taskOf(node))?.name;
+}
 
 function filesOfNodes(
   spec: ClusterSpec,
@@ -92,34 +102,30 @@ function filesOfNodes(
  * the subscriber has.
  */
 function settingsOf(spec: ClusterSpec, scope: string): ClusterSpec {
-  // Nobody reads changes from nodes that only follow.
-  if (!spec.logical && !isEntrance(spec, scope)) return { ...spec, slots: [] };
-  const hasStandbys = spec.logical?.publisher === scope && spec.nodes.some(({ follows }) => follows !== undefined);
+  const hasStandbys = spec.nodes.some(({ follows }) => follows === scope);
   return hasStandbys ? { ...spec, mode: "quorum", synchronous: { number: 1, dataDurability: "preferred" } } : spec;
 }
 
 /** The proxy's first port inside the network for a subscriber. */
 const firstSubscriberPort = 6001;
 
-function planListeners(
-  { port, readOnlyPort, logical, nodes: specs }: ClusterSpec,
-  all: readonly NodePlan[],
-): Listener[] {
-  const nodes = all.filter(({ scope }) => !logical || scope === logical.publisher).map(({ name }) => name);
+function planListeners({ port, readOnlyPort, logical, nodes: specs }: ClusterSpec): Listener[] {
+  const namesAt = (own?: number) => specs.filter((node) => node.port === own).map(({ name }) => name);
+  const nodes = namesAt();
   // A publisher need not have standbys: the port for reading then leads to itself.
-  const readers = logical && nodes.length === 1 ? "primary" : "standby";
+  const readers = logical && specs.every(({ follows }) => !follows) ? "primary" : "standby";
   return [
     { name: "primary", key: "port", internal: 5432, external: port, role: "primary" as const, nodes },
     { name: "standby", key: "readOnlyPort", internal: 5433, external: readOnlyPort, role: readers, nodes: [...nodes] },
-    ...specs
+    ...ownNodes(specs)
       .filter((node) => node.port !== undefined)
       .map((node, index) => ({
-        name: node.name,
+        name: taskOf(node),
         key: `nodes[${specs.indexOf(node)}].port`,
         internal: firstSubscriberPort + index,
         external: node.port!,
         role: "primary" as const,
-        nodes: [node.name],
+        nodes: namesAt(node.port),
       })),
   ];
 }

@@ -75,7 +75,15 @@ export interface NodeSpec {
   readonly port?: number;
   /** Mode logical: the publisher, on its standbys. */
   readonly follows?: string;
+  /** Mode logical: the node whose task it has got by an upgrade. Keys, outputs and backups go on with that name. */
+  readonly succeeds?: string;
 }
+
+/** What others call a node's task, whichever version of PostgreSQL has it. */
+export const taskOf = ({ name, succeeds = name }: Pick<NodeSpec, "name" | "succeeds">): string => succeeds;
+
+/** Those with the cluster's own version. */
+export const ownNodes = (nodes: readonly NodeSpec[]) => nodes.filter(({ postgres }) => postgres === undefined);
 
 /** Sizes in bytes; `cpus` in cores, undefined for all. */
 export interface ResourcesSpec {

@@ -41,6 +41,8 @@ export interface Server {
   readonly address: string;
   /** The timeline that a primary writes on, for as long as the connection lives; null for a standby. */
   readonly timeline: number | null;
+  /** PostgreSQL's: during an upgrade, each has timelines of its own. */
+  readonly version?: number;
 }
 
 /**
@@ -112,7 +114,7 @@ async function connect(work: Work, ended: AbortSignal): Promise<Session | undefi
 }
 
 /** Not pg_control_checkpoint's timeline, which stays the old one until the first checkpoint after a promotion. */
-export const server = `${serverReached} as address, case when not pg_is_in_recovery()
+export const server = `${serverReached} as address, current_setting('server_version_num')::int / 10000 as version, case when not pg_is_in_recovery()
   then ('x' || left(pg_walfile_name(pg_current_wal_insert_lsn()), 8))::bit(32)::int end as timeline`;
 const whoIsThere = `select ${server}`;
 

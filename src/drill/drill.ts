@@ -2,7 +2,7 @@ import { dirname } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { isSpread } from "../core/addresses.ts";
 import { paths } from "../core/paths.ts";
-import type { ClusterPlan } from "../core/plan.ts";
+import { type ClusterPlan, entranceScope } from "../core/plan.ts";
 import { UserError } from "../core/userError.ts";
 import { Patroni } from "../nodes/patroni.ts";
 import { containerOf } from "../place/cluster.ts";
@@ -64,8 +64,9 @@ export async function runDrill(
   tell: (event: DrillEvent) => void,
   interrupted: AbortSignal,
 ): Promise<DrillResult> {
-  if (plan.mode === "logical") throw new UserError("A drill needs a cluster that has standbys: mode async or quorum.");
-  const patroni = new Patroni(plan, plan.scopes[0]!);
+  if (plan.mode === "logical" && scenario !== "upgrade")
+    throw new UserError("A drill needs a cluster that has standbys: mode async or quorum.");
+  const patroni = new Patroni(plan, entranceScope(plan));
   const leader = await wholeCluster(patroni, 30_000, interrupted);
   const startedAt = new Date().toISOString();
   await using witness = await Witness.start({
@@ -119,12 +120,12 @@ export async function runDrill(
   return { stack, mode, scenario, startedAt, ok, events, wholeAt, keptAside, account };
 }
 
-async function nodeAt({ network, nodes, hosts }: ClusterPlan, address: string): Promise<string> {
+async function nodeAt({ network, stack, hosts }: ClusterPlan, address: string): Promise<string> {
   if (isSpread({ hosts })) return address; // its name already
   const { Containers } = await engineAt().getNetwork(network).inspect();
   const members = Object.values(Containers ?? {}) as { Name: string; IPv4Address: string }[];
   const found = members.find(({ IPv4Address }) => IPv4Address.startsWith(`${address}/`));
-  return nodes.find(({ container }) => container === found?.Name)?.name ?? address;
+  return found?.Name.slice(`${stack}-`.length) ?? address;
 }
 
 async function keptBy(container: Container, since: string): Promise<KeptAside | null> {

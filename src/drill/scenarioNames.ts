@@ -9,6 +9,7 @@ export const scenarioSummaries = {
   host: "the leader's host dies: whatever the cluster has there is killed at once",
   cable: "the leader's host is cut off, with clients that still reach it",
   switchover: "no fault: the leader hands over to another node",
+  upgrade: "no fault: the writes move to the next version of PostgreSQL, and back",
   arbiter: "etcd and the sentinel are killed, for longer than the leader's lease",
   proxy: "HAProxy is killed from within, so that Docker starts it again",
   "full-house": "all connections are taken: a busy server is not a dead one",

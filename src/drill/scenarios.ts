@@ -1,11 +1,13 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { paths } from "../core/paths.ts";
 import { type ClusterPlan, planOf, withRole } from "../core/plan.ts";
+import { versionOf, versions } from "../core/postgres/versions.ts";
 import { UserError } from "../core/userError.ts";
 import { tooManyConnections } from "../health/evidence.ts";
 import type { Patroni } from "../nodes/patroni.ts";
 import { switchOver } from "../nodes/switchOver.ts";
 import type { Container } from "../place/container.ts";
+import { runCommand } from "../toolchain/run.ts";
 import { createClient } from "./clients.ts";
 import type { ScenarioName } from "./scenarioNames.ts";
 import type { Witness } from "./witness.ts";
@@ -114,6 +116,26 @@ function hostOfLeader({ plan, leader }: Drill): string[] {
   return plan.containers.filter((each) => each.host === host).map(({ name }) => name);
 }
 
+/** An upgrade that is under way stays so; otherwise this begins one, and gives it up. In processes of their own, so that clients go on. */
+async function thereAndBack({ plan, witness, say, undo, interrupted }: Drill): Promise<void> {
+  const present = versionOf(plan);
+  const begun = plan.nodes.map(versionOf).find((version) => version !== present);
+  const next = begun ?? versions.find((version) => version > present);
+  if (next === undefined) throw new UserError(`There is no newer version than PostgreSQL ${present}.`);
+  const step = (...options: readonly string[]) => {
+    say(`upgrade ${options.join(" ")}`);
+    const onLine = (line: string) => void (/^(Writes paused|Their data)| follows: /.test(line) && say(line));
+    return runCommand(process.execPath, [process.argv[1]!, "upgrade", "--stack", plan.stack, ...options], { onLine });
+  };
+  const [there, back] = next > present ? ["--finish", "--back"] : ["--back", "--finish"];
+  if (begun === undefined) undo(() => step("--abandon"));
+  await step("--to", `${next}`);
+  interrupted.throwIfAborted();
+  undo(() => step(back));
+  await step(there);
+  await witness.acknowledges(withoutLeader, interrupted);
+}
+
 export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
   kill: leaderIs(killed),
   stop: leaderIs(stopped),
@@ -133,6 +155,7 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
     say(`${leader} is asked to hand over`);
     await switchOver(container(leader), leader);
   },
+  upgrade: thereAndBack,
   arbiter: async (drill) => {
     const undo = await cause(
       drill,

@@ -253,11 +253,14 @@ export function accountFor({ attempts, found, begin, end, nodeOf, errors }: Evid
     unexpected,
     longestGap: longestGap(moments, end - begin),
     latency: latenciesOf(acknowledged.map(({ sentAt, endedAt }) => endedAt - sentAt)),
-    leaders: firsts.map(({ server, endedAt }) => ({
-      node: nodeOf(server),
-      timeline: server.timeline!,
-      since: endedAt - begin,
-    })),
+    // After an upgrade and its way back, a node leads again on its former timeline.
+    leaders: acknowledged
+      .filter((each, index) => firsts.includes(each) || each.server.version !== acknowledged[index - 1]!.server.version)
+      .map(({ server, endedAt }) => ({
+        node: nodeOf(server),
+        timeline: server.timeline!,
+        since: endedAt - begin,
+      })),
     secondPrimary,
     throughput,
     errors,
@@ -289,7 +292,10 @@ function secondPrimaries(
   const wrong = acknowledged.filter(({ server, sentAt }) =>
     firsts.some(
       (first) =>
-        first.endedAt < sentAt && first.server.timeline! >= server.timeline! && nodeOf(first.server) !== nodeOf(server),
+        first.endedAt < sentAt &&
+        first.server.version === server.version &&
+        first.server.timeline! >= server.timeline! &&
+        nodeOf(first.server) !== nodeOf(server),
     ),
   );
   const groups = Map.groupBy(wrong, ({ server }) => keyOf(server));

@@ -1,5 +1,5 @@
 import type { Client } from "pg";
-import type { Changes } from "../core/changes/change.ts";
+import type { Changes, Declared } from "../core/changes/change.ts";
 import type { ClusterPlan, ScopePlan } from "../core/plan.ts";
 import type { Container } from "../place/container.ts";
 import type { Connections } from "../place/sql.ts";
@@ -18,6 +18,8 @@ export interface Live {
   ready?(stack: string): Promise<void>;
   /** … and what makes the edit riskier than it has to be. */
   warn?(plan: ClusterPlan, changes: Changes): Promise<readonly string[]>;
+  /** For an edit that `up` refuses: the way that there is for it; in a preview, with what that costs. */
+  instead?(before: Declared, declared: Declared, isPreview: boolean): Promise<string | undefined>;
   /** Before clients write to other nodes, which a Patroni cluster of that name has: waits until they are as safe there. */
   depend?(plan: ClusterPlan, scope: string, tell: (detail: string) => void): Promise<void>;
   /** 5. `up` brings each leader to what is declared, and `verify` says what of that would be needed: see `Mend`. */

@@ -71,9 +71,7 @@ export async function readStatus(
   });
   const backups = findings.flatMap(({ check, ok, node, detail }) => {
     const where = plan.scopes.length > 1 && node ? `${node}: ` : "";
-    return ok && (check === "backup" || check === "archive" || check === "packages")
-      ? [`${check}: ${where}${detail}`]
-      : [];
+    return ok && ["backup", "archive", "packages", "upgrade"].includes(check) ? [`${check}: ${where}${detail}`] : [];
   });
   return { stack: plan.stack, mode: plan.mode, health, down, faults, members, backups };
 }
@@ -122,7 +120,11 @@ function memberStatus(evidence: Evidence, name: string): MemberStatus {
   if (found === undefined) return { ...common, role: planOf(plan, name).role };
   const scope = scopeOf(plan, name);
   const member = membersOf(evidence, scope.name).find((each) => each.name === name);
-  const leads = plan.logical ? (scope.name === plan.logical.publisher ? "publisher" : "subscriber") : "primary";
+  const leads = plan.logical
+    ? (scope.follows ?? scope.name) === plan.logical.publisher
+      ? "publisher"
+      : "subscriber"
+    : "primary";
   if ("noAnswer" in found) {
     // A server that has no connection left does its work.
     const isKnown = found.server === "full" || unreachableLeader(evidence, scope) === name;

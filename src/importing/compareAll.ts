@@ -24,7 +24,7 @@ const largeObjects = `with recursive pieces as (
 const objects = "large objects";
 
 /** Something whose rows are counted and hashed by one query. */
-interface Item {
+export interface Item {
   readonly name: string;
   readonly size: number;
   readonly query: string;
@@ -55,7 +55,7 @@ interface Sum {
   readonly rows: number;
   readonly hash: string;
 }
-type Sums = ReadonlyMap<string, Sum>;
+export type Sums = ReadonlyMap<string, Sum>;
 
 /**
  * Counts and hashes all rows of one side, as of a moment that `pg_export_snapshot` has named. Rows never leave their server, which may

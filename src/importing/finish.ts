@@ -95,7 +95,7 @@ async function moveWrites(work: Work, followed: Followed, holder: Session): Prom
 const atOnce = 500;
 
 /** Until what the source writes arrives at once. */
-export async function comeClose(target: Target, session: Asker, update: (detail: string) => void): Promise<void> {
+async function comeClose(target: Target, session: Asker, update: (detail: string) => void): Promise<void> {
   const arrivesAtOnce = async () => {
     const start = performance.now();
     await catchUp(target, session, update);
@@ -136,7 +136,7 @@ async function switchOver(
 }
 
 /** Each table with its columns, by their names and types. */
-export const columnsOfTables = `select format('%I.%I', nspname, relname) as name,
+const columnsOfTables = `select format('%I.%I', nspname, relname) as name,
   (select string_agg(quote_ident(attname) || ' ' || format_type(atttypid, atttypmod), ', ' order by attnum)
      from pg_attribute where attrelid = c.oid and attnum > 0 and not attisdropped) as columns ${ownTables}`;
 

@@ -97,7 +97,7 @@ async function freePort(address: string): Promise<number> {
 }
 
 /** The subscription's name in the target; each database has its own. */
-export const subscription = "postgres_cluster_import";
+const subscription = "postgres_cluster_import";
 
 /** Where nodes keep the files that the source's address names: it is there on each, whoever leads later. */
 const filesFolder = "/var/lib/postgresql";
@@ -134,21 +134,12 @@ export async function noteSource(target: Target, { name: address, files }: OpenS
  */
 export async function subscribe(tools: Toolbox, target: Target): Promise<void> {
   const name = nameOf(target);
-  await begin(target, `slot_name = ${name}`);
-  await tools.text("source", `select pg_copy_logical_replication_slot('${copyOf(name)}', '${name}', false)`);
-}
-
-/** Has the target follow from where that slot of the source begins, which has what its clients write, and nothing that it replicates. */
-export const resume = (target: Target, slot: string): Promise<void> =>
-  begin(target, `slot_name = ${slot}, origin = none`);
-
-/** Without a copy: the rows are there. */
-async function begin(target: Target, options: string): Promise<void> {
   await asSuperuser(target, async (client) => {
-    await client.query(`alter subscription ${subscription} set (${options})`);
+    await client.query(`alter subscription ${subscription} set (slot_name = ${name})`);
     await client.query(`alter subscription ${subscription} enable`);
     await client.query(`alter subscription ${subscription} refresh publication with (copy_data = false)`);
   });
+  await tools.text("source", `select pg_copy_logical_replication_slot('${copyOf(name)}', '${name}', false)`);
 }
 
 export interface Followed {

@@ -90,10 +90,10 @@ export async function moveIn(move: Move): Promise<Comparison> {
 async function copy(move: Move, source: Source): Promise<Comparison> {
   const { tools, target, follow, jobs, progress } = move;
   const name = nameOf(target);
-  const reach = follow ? (move.source.reach ?? (await startRelay(target, move.source.conninfo))) : undefined;
+  const reach = follow ? await startRelay(target, move.source.conninfo) : undefined;
   await progress.step("Trying whether everything can be made", () => tryOut(move, source));
   if (reach) {
-    await noteSource(target, move.source.reach ? { ...move.source, files: {} } : move.source, reach);
+    await noteSource(target, move.source, reach);
     progress.note(
       `On the source there is a publication and a replication slot from now on, both named ${name}, until --finish or --abandon.`,
     );

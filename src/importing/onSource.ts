@@ -50,13 +50,20 @@ export async function beginToKeep(
   };
   const onTimeout = () => new UserError("Tables of the source stay locked.");
   await amongOthers(tools, lockers, say, () => until(published, { timeout: patience, interval: 500, onTimeout }));
+  return createSlotWithSnapshot(tools, session, `${copyOf(name)} TEMPORARY LOGICAL pgoutput EXPORT_SNAPSHOT`, say);
+}
 
+/** `slot`: its name and options, as a session that replicates takes them. The snapshot is valid until that session does something else. */
+export async function createSlotWithSnapshot(
+  tools: Toolbox,
+  session: Session,
+  slot: string,
+  say: (line: string) => void,
+): Promise<string> {
   const pid = await session.ask("select pg_backend_pid();");
   return amongOthers(tools, `pg_blocking_pids(${pid})`, say, async () => {
     // The time limit also ends it if nobody is left to wait for it.
-    const said = await session.ask(
-      `set lock_timeout = ${patience}; CREATE_REPLICATION_SLOT ${copyOf(name)} TEMPORARY LOGICAL pgoutput EXPORT_SNAPSHOT;`,
-    );
+    const said = await session.ask(`set lock_timeout = ${patience}; CREATE_REPLICATION_SLOT ${slot};`);
     const snapshot = /^\w+\|[0-9A-F]+\/[0-9A-F]+\|([^|]+)\|pgoutput$/.exec(said)?.[1];
     if (!snapshot) throw new UserError(`The source does not begin to keep its changes. It says: ${said}`);
     return snapshot;

@@ -18,8 +18,6 @@ export interface OpenSource extends AsyncDisposable {
   readonly files: Readonly<Record<string, string>>;
   /** For people. */
   readonly name: string;
-  /** How the cluster's nodes reach it, if they do so by themselves. */
-  readonly reach?: Conninfo;
 }
 
 /** `address`: what `from` is, if it is one. */

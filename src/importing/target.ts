@@ -44,12 +44,8 @@ export const asSuperuser = <T>(
 ): Promise<T> => connections.use(container, work, other);
 
 /** Finds the primary, and the database on it. */
-export async function findTarget(
-  plan: ClusterPlan,
-  connections: Connections,
-  database: string,
-  scope = entranceScope(plan),
-): Promise<Target> {
+export async function findTarget(plan: ClusterPlan, connections: Connections, database: string): Promise<Target> {
+  const scope = entranceScope(plan);
   const leader = await new Patroni(plan, scope).leader();
   if (!leader)
     throw new UserError(`${plan.stack} has no primary at the moment: ${run("status")} --stack ${plan.stack}`);

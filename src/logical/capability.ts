@@ -3,7 +3,7 @@ import * as v from "valibot";
 import type { Capability } from "../core/capability.ts";
 import { type Change, change, type Declared, difference } from "../core/changes/change.ts";
 import { refuseTwins, type Section } from "../core/read/section.ts";
-import type { ClusterSpec } from "../core/spec.ts";
+import { type ClusterSpec, ownNodes, taskOf } from "../core/spec.ts";
 import { keys, type LogicalSpec, type PublicationSpec, type PublishedTableSpec } from "./keys.ts";
 
 /** Subscribers, writable themselves, apply what a publisher publishes. */
@@ -14,12 +14,20 @@ export const logical: Capability = {
 };
 
 function readLogical(root: Section<typeof keys>, { nodes }: ClusterSpec): LogicalSpec {
-  const names = nodes.map(({ name }) => name);
-  const choice = v.pipe(v.picklist(names, "is not a node"), v.description(names.join(", ")));
-  const publisher = root.required("publisher", names[0] ?? "", choice);
-  for (const [index, { name, port, follows }] of nodes.entries()) {
+  const own = ownNodes(nodes);
+  const tasks = own.map(taskOf);
+  const choice = v.pipe(v.picklist(tasks, "is not a node"), v.description(tasks.join(", ")));
+  const publishes = root.required("publisher", tasks[0] ?? "", choice);
+  /** `version`: if it is not the cluster's. */
+  const whoHas = (task: string, version?: number) =>
+    nodes.find((node) => taskOf(node) === task && node.postgres === version)?.name ?? task;
+  for (const [index, { name, port, follows, postgres, succeeds }] of nodes.entries()) {
+    const publisher = whoHas(publishes, postgres);
     const refuse = (key: string, value: unknown, problem: string, allowed: string) =>
       root.faults.add({ path: `nodes[${index}].${key}`, value, problem, allowed });
+    if (succeeds && nodes.filter((node) => taskOf(node) === succeeds && node.postgres === postgres).length > 1) {
+      refuse("succeeds", succeeds, "is the task of another node with this version", "one node for each task");
+    }
     if (follows !== undefined && (follows !== publisher || name === publisher)) {
       refuse("follows", follows, "is not the publisher", `${publisher}, on another node`);
     }
@@ -31,11 +39,14 @@ function readLogical(root: Section<typeof keys>, { nodes }: ClusterSpec): Logica
       refuse("port", port, "belongs to subscribers", "nothing: clients reach the publisher by the cluster's `port`");
     }
   }
-  const subscribers = nodes.filter((node) => node.name !== publisher && !node.follows).map(({ name }) => name);
+  const subscribers = own.filter((node) => taskOf(node) !== publishes && !node.follows).map(taskOf);
   return {
-    publisher,
+    publisher: whoHas(publishes),
     schema: root.read("schema"),
-    publications: readPublications(root, subscribers),
+    publications: readPublications(root, subscribers).map((each) => ({
+      ...each,
+      subscribers: each.subscribers.map((task) => whoHas(task)),
+    })),
   };
 }
 

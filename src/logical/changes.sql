@@ -6,7 +6,7 @@ create or replace view postgres_cluster.tables_in_schemas as
   select publication, c.oid as relation
     from postgres_cluster.published_schemas s left join pg_namespace n on nspname = schema
     join pg_class c on schema is null or relnamespace = n.oid
-   where relkind in ('r', 'p') and relpersistence = 'p' and c.oid >= 16384 and relnamespace <> 'postgres_cluster'::regnamespace
+   where relkind in ('r', 'p') and relpersistence = 'p' and c.oid >= 16384 and relnamespace::regnamespace::text !~ '^postgres_cluster(_upgrade)?$'
      and not exists (select from pg_depend where deptype = 'e' and (classid = 'pg_class'::regclass and objid = c.oid
                                                                  or classid = 'pg_namespace'::regclass and objid = relnamespace))
      and not (relispartition and exists (select from pg_partition_ancestors(c.oid) join pg_class a on a.oid = relid
@@ -33,16 +33,6 @@ begin
     return query select added.pubname, name, added.definition from unnest(added.tables) name;
   end loop;
 end $$;
-
--- Columns that this transaction has added, whose value in older rows was computed: it would be another one on each node.
-create or replace function postgres_cluster.computed_values(target oid) returns table (relation text, name name, value text)
-  language sql security definer set search_path = '' set timezone = 'UTC' set datestyle = 'ISO' set intervalstyle = 'postgres' as $$
-  select attrelid::regclass::text, attname, attmissingval::text
-    from pg_attribute a join pg_attrdef on adrelid = attrelid and adnum = attnum
-   where (attrelid = target or attrelid in (select relid from pg_partition_tree(target)))
-     and adbin::text !~ '^{CONST' and (attmissingval is not null or attgenerated = '')
-     and age(a.xmin) <= age(pg_current_xact_id()::xid)
-$$;
 
 -- An update or a delete is refused by the publisher if nothing identifies the row. Not every primary key does. As a whole, a row can be
 -- found only if all of it can be compared.
@@ -120,8 +110,7 @@ end $$;
 
 create or replace function postgres_cluster.send_made(tag text, context text) returns void language plpgsql set search_path = '' as $$
 declare
-  source text := postgres_cluster.running_string(context);
-  statement text := case when tag not in ('CREATE TABLE AS', 'SELECT INTO') then postgres_cluster.running_statement(source, tag) end;
+  statement text := postgres_cluster.written_statement(tag, context);
   changed oid[];
   roles text[];
 begin
@@ -130,24 +119,11 @@ begin
      and not (classid = 'pg_trigger'::regclass and exists (select from pg_trigger t join pg_proc p on p.oid = tgfoid
                 where t.oid = c.objid and postgres_cluster.is_own(pronamespace::regnamespace::text)));
   if changed is null then return; end if;
-  if tag in ('CREATE TABLE AS', 'SELECT INTO') then
-    -- Its rows come after it.
-    statement := (select format('create table %s (%s)', changed[1]::regclass, string_agg(concat_ws(' ', quote_ident(attname),
-        format_type(atttypid, atttypmod), 'collate ' || nullif(attcollation, typcollation)::regcollation), ', ' order by attnum))
-      from pg_attribute join pg_type t on t.oid = atttypid where attrelid = changed[1] and attnum > 0);
-  elsif tag = 'CREATE INDEX' then
-    -- Never concurrently: a subscriber's worker has a transaction.
-    statement := (select case when indisvalid then replace(pg_get_indexdef(indexrelid), ' ON ONLY ', ' ON ') else pg_get_indexdef(indexrelid) end
-                    from pg_index where indexrelid = any(changed) limit 1);
-  elsif tag = 'CREATE EXTENSION' then
+  if tag = 'CREATE EXTENSION' then
     statement := postgres_cluster.extension_statement(changed[1]);
     if statement is null then return; end if;
-  elsif tag = 'ALTER TABLE' then
-    statement := regexp_replace(statement, '\s(concurrently|finalize)\s*$', '', 'i');
   end if;
-  if statement is null then
-    raise exception 'it can''t be told apart from others that were sent with it';
-  end if;
+  statement := postgres_cluster.repeatable(tag, statement, changed);
   roles := (select array_agg(rolname) from pg_roles where rolname not like 'pg\_%' and rolname <> current_user and rolname <> session_user
                 and strpos(lower(statement), lower(rolname)) > 0 and tag ~ 'GRANT|REVOKE|PRIVILEGES|POLICY|SCHEMA|OWNER');
   if roles is not null then perform postgres_cluster.send(format('select postgres_cluster.make_roles(%L)', roles)); end if;
@@ -308,13 +284,6 @@ create or replace function postgres_cluster.forget_rows(target text) returns voi
 begin
   if exists (select from pg_subscription_rel where srrelid = target::regclass) then perform postgres_cluster.delete_from(target); end if;
 end $$;
-
--- What rows have in a column that was added after them: PostgreSQL keeps it once for all of them.
-create or replace function postgres_cluster.set_value(target text, name name, value text) returns void
-  language sql security definer set search_path = '' set timezone = 'UTC' set datestyle = 'ISO' set intervalstyle = 'postgres' as $$
-  update pg_attribute set attmissingval = array_in(value::cstring, case typtype when 'd' then typbasetype else t.oid end, -1)
-    from pg_type t where t.oid = atttypid and attrelid = target::regclass and attname = name and atthasmissing
-$$;
 
 revoke execute on function postgres_cluster.publish_tables(bool), postgres_cluster.computed_values, postgres_cluster.identify_rows,
   postgres_cluster.send_rows, postgres_cluster.make_roles, postgres_cluster.follow, postgres_cluster.forget_rows,

@@ -13,7 +13,7 @@ import { publisherConninfo, type Subscriber } from "./subscriber.ts";
 
 /** Creates or updates what this mode keeps in a node's database; does nothing if it is as it should be. */
 export async function setUp(client: Client, owner: string): Promise<void> {
-  const text = ["setup.sql", "running.sql", "changes.sql"].map((file) =>
+  const text = ["setup.sql", "../follow/running.sql", "../follow/repeating.sql", "changes.sql"].map((file) =>
     readFileSync(new URL(file, import.meta.url), "utf8"),
   );
   const sql = text.join("\n").replaceAll("OWNER", pg.escapeIdentifier(owner));
@@ -49,7 +49,7 @@ const inTemporaryFolder = `cd "$(mktemp -d)"
 trap 'rm -rf "$PWD"' EXIT`;
 
 /** Prints the schema of the database `$1` as SQL: all that is the application's, perhaps as a snapshot saw it. */
-export const dumpSchema = `pg_dump -d "$1" \${SNAPSHOT:+"--snapshot=$SNAPSHOT"} -Fc --schema-only --exclude-schema=postgres_cluster --no-publications --no-subscriptions -f schema
+export const dumpSchema = `pg_dump -d "$1" \${SNAPSHOT:+"--snapshot=$SNAPSHOT"} -Fc --schema-only --exclude-schema='postgres_cluster|postgres_cluster_upgrade' --no-publications --no-subscriptions -f schema
 pg_restore --list schema > all
 grep -v ' EVENT TRIGGER ' all > list
 pg_restore --use-list=list -f - schema`;

@@ -44,6 +44,8 @@ begin
   if exists (select from postgres_cluster.statements where id = new.id) then return null; end if;
   -- It was run already.
   if current_setting('postgres_cluster.running', true) = 'on' then return new; end if;
+  -- Besides this row, an upgrade brings what it has done, unless no event trigger hears of that.
+  if session_user = 'postgres_cluster_upgrade' and not starts_with(new.sql, 'select postgres_cluster.set_value(') then return new; end if;
   -- Others must not queue for long behind a worker that waits for a lock. It tries again.
   if current_setting('session_replication_role') = 'replica' then perform set_config('lock_timeout', '1s', true); end if;
   perform set_config('postgres_cluster.running', 'on', true);

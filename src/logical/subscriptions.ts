@@ -65,16 +65,18 @@ async function subscribe(subscriber: Subscriber): Promise<void> {
   here.say(`${node}: subscribed`);
 }
 
+/** An error that passes must not switch it off. The rest lets it write as a role that is no superuser. */
+export const subscriptionOptions = (slot: string): string =>
+  `create_slot = false, slot_name = ${slot}, failover = true, streaming = parallel, disable_on_error = false, run_as_owner = true, password_required = false`;
+
 /** Reads from the slot that is there. */
 export async function createSubscription(subscriber: Subscriber, options: string): Promise<void> {
   const { plan, node, publications, here } = subscriber;
   const name = subscriptionName(node);
   const binary = await canTravelAsBytes(subscriber);
-  // An error that passes must not switch it off. The rest lets it write as a role that is no superuser.
   await here.client.query(`create subscription ${name} connection ${pg.escapeLiteral(publisherConninfo(plan))}
     publication ${list([ownPublication, ...publications])}
-    with (create_slot = false, slot_name = ${name}, failover = true, streaming = parallel, binary = ${binary},
-      disable_on_error = false, run_as_owner = true, password_required = false, ${options})`);
+    with (${subscriptionOptions(name)}, binary = ${binary}, ${options})`);
   await here.client.query(`alter subscription ${name} owner to subscriber`);
 }
 

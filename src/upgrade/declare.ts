@@ -1,45 +1,68 @@
-import { readFileSync } from "node:fs";
-import { parse } from "yaml";
 import { versionOf } from "../core/postgres/versions.ts";
-import { addNodes, editStackValue, removeNodes } from "../core/read/edit.ts";
-import { type ClusterSpec, projectName, stackConfigPath } from "../core/spec.ts";
-import { replaceFile } from "../toolchain/stack.ts";
+import { addNodes, editStackValue, removeNodes, withoutVersionsOfNodes } from "../core/read/edit.ts";
+import { parseStackFile } from "../core/read/fromFile.ts";
+import { validateSpec } from "../core/read/validate.ts";
+import { type ClusterSpec, type NodeSpec, taskOf } from "../core/spec.ts";
 
-/** As many nodes again, with the other version, and else as the present ones. Returns their names. */
-export function declareOthers(file: string, spec: ClusterSpec, version: number): readonly string[] {
-  const { stack } = spec;
-  const text = readFileSync(file, "utf8");
-  const present: readonly { name: string }[] = parse(text).config[`${projectName}:nodes`];
-  const names = newNames(
-    present.map(({ name }) => name),
-    version,
+// What each step of an upgrade makes of a stack file's text. Pure.
+
+export const specOf = (stack: string, text: string): ClusterSpec => validateSpec(parseStackFile(stack, text));
+
+/** Which version clients reach. */
+export const withVersion = (stack: string, text: string, version: number): string =>
+  editStackValue(stack, text, "postgres", `${version}`);
+
+/** As many nodes again, with the other version, and else as the present ones. `taken`: names of former nodes whose data is still there. */
+export function withOthers(stack: string, text: string, version: number, taken: readonly string[]): string {
+  const spec = specOf(stack, text);
+  const written = parseStackFile(stack, text).config.nodes as readonly object[];
+  const present = spec.nodes.map(({ name }) => name);
+  const names = newNames(present, version, taken);
+  const task = (node: NodeSpec) => ({
+    succeeds: taskOf(node),
+    ...(node.follows && { follows: names[present.indexOf(node.follows)] }),
+  });
+  const others = spec.nodes.map((node, index) => ({
+    ...written[index],
+    name: names[index],
+    postgres: version,
+    ...(spec.logical && task(node)),
+  }));
+  return addNodes(stack, text, versionOf(spec), others);
+}
+
+/** Without the nodes that only follow. */
+export function withoutOthers(stack: string, text: string): string {
+  const others = specOf(stack, text).nodes.filter(({ postgres }) => postgres !== undefined);
+  return withoutVersionsOfNodes(
+    stack,
+    removeNodes(
+      stack,
+      text,
+      others.map(({ name }) => name),
+    ),
   );
-  const others = present.map((node, index) => ({ ...node, name: names[index]!, postgres: version }));
-  replaceFile(file, addNodes(stack, text, versionOf(spec), others));
-  say(`${stackConfigPath(stack)}: ${names.join(", ")} with PostgreSQL ${version}`);
-  return names;
 }
 
-/** Which of the two versions clients reach. */
-export function declareEntrance(file: string, stack: string, version: number): void {
-  replaceFile(file, editStackValue(stack, readFileSync(file, "utf8"), "postgres", `${version}`));
-  say(`${stackConfigPath(stack)}: postgres is ${version} now`);
-}
-
-export function withdraw(file: string, stack: string, names: readonly string[]): void {
-  replaceFile(file, removeNodes(stack, readFileSync(file, "utf8"), names));
-  say(`${stackConfigPath(stack)}: without ${names.join(", ")}`);
-}
-
-/** Pure. Whoever counts goes on counting: pg-4 after pg-3. */
-export function newNames(present: readonly string[], version: number): readonly string[] {
+/** Whoever counts goes on counting: pg-4 after pg-3. */
+export function newNames(
+  present: readonly string[],
+  version: number,
+  taken: readonly string[] = [],
+): readonly string[] {
   const [, prefix] = /^(.*?)\d+$/.exec(present[0]!) ?? [];
-  const numbers = present.map((name) =>
-    prefix !== undefined && name.startsWith(prefix) ? Number(name.slice(prefix.length)) : Number.NaN,
-  );
-  if (numbers.some(Number.isNaN)) return present.map((name) => `${name}-v${version}`);
-  const last = Math.max(...numbers);
-  return present.map((_, index) => `${prefix}${last + 1 + index}`);
+  const numberOf = (name: string) =>
+    prefix !== undefined && !prefix.endsWith("-v") && name.startsWith(prefix)
+      ? Number(name.slice(prefix.length))
+      : Number.NaN;
+  if (present.map(numberOf).every(Number.isInteger)) {
+    const last = Math.max(...[...present, ...taken].map(numberOf).filter(Number.isInteger));
+    return present.map((_, index) => `${prefix}${last + 1 + index}`);
+  }
+  for (let attempt = 1; ; attempt++) {
+    const names = present.map(
+      (name) => `${name.replace(/-v\d+(-\d+)?$/, "")}-v${version}${attempt > 1 ? `-${attempt}` : ""}`,
+    );
+    if (!names.some((name) => taken.includes(name) || present.includes(name))) return names;
+  }
 }
-
-const say = (line: string) => void process.stderr.write(`${line}\n`);

@@ -1,42 +1,34 @@
-import type { Client } from "pg";
-import { run } from "../core/command.ts";
-import type { ClusterPlan, ScopePlan } from "../core/plan.ts";
-import { stackConfigPath } from "../core/spec.ts";
-import { UserError } from "../core/userError.ts";
-import type { Mend } from "../health/live.ts";
-import { upgrader } from "../nodes/render/patroni.ts";
-import { ask, type Side } from "./sides.ts";
+import pg, { type Client } from "pg";
 
-/** Which of both clients reach, where that is not what the nodes' files say: see image/role.py. */
-const entrance = "postgres_cluster.entrance";
-
-export const setEntrance = (side: Side, to: "open" | "closed"): Promise<unknown> =>
-  ask(side, (client) => client.query(`alter database postgres set ${entrance} = '${to}'`));
-
-export const resetEntrance = (client: Client): Promise<unknown> =>
-  client.query(`alter database postgres reset ${entrance}`);
-
-export async function readEntrance(client: Client): Promise<"open" | "closed" | undefined> {
-  const query = `select split_part(config, '=', 2) as value from pg_db_role_setting join pg_database d on d.oid = setdatabase, unnest(setconfig) config
-    where setrole = 0 and datname = 'postgres' and config like '${entrance.replace("_", "\\_")}=%'`;
-  return (await client.query(query)).rows[0]?.value;
+/** What a Patroni cluster knows of an upgrade. As settings of the database `postgres`, each of its nodes has them as soon as its leader. */
+interface Notes {
+  /** Whether clients reach it, whatever the nodes' files say: see image/role.py. */
+  readonly entrance?: "open" | "closed";
+  /** Its position in the WAL when the writes came, until all who are to read from there do. */
+  readonly since?: string;
+  /** When it last got a copy of a database, in milliseconds since the epoch. */
+  readonly copied?: string;
 }
 
-/** Once the files say the same, nothing else needs to; and after an upgrade, nobody is let in for it. */
-export async function settleEntrance(
-  client: Client,
-  { stack, scopes }: ClusterPlan,
-  { follows, nodes }: ScopePlan,
-  mend: Mend,
-): Promise<void> {
-  const isUpgraded = scopes.some(({ follows }) => follows);
-  if (!isUpgraded && (await client.query("select from pg_roles where rolname = $1", [upgrader])).rowCount === 1)
-    await mend(`role ${upgrader} is not needed any more`, () => client.query(`drop role ${upgrader}`));
-  const found = await readEntrance(client);
-  if (found === undefined) return;
-  if (found === (follows ? "open" : "closed"))
-    throw new UserError(
-      `${stackConfigPath(stack)} does not have the version of PostgreSQL that clients write to: ${found === "open" ? "they reach" : "they don't reach"} ${nodes.join(", ")}. What to do: ${run("upgrade")} --stack ${stack} --finish, or --back, goes on where it was cut off`,
-    );
-  await mend("whom clients reach is as declared", () => resetEntrance(client));
+const noting = (name: keyof Notes, value?: string) =>
+  `alter database postgres set postgres_cluster.${name} = ${value === undefined ? "default" : pg.escapeLiteral(value)}`;
+
+/** Without a value, it is forgotten. */
+export const note = <Name extends keyof Notes>(client: Client, name: Name, value?: Notes[Name]): Promise<unknown> =>
+  client.query(noting(name, value));
+
+export async function notesOf(client: Client): Promise<Notes> {
+  const { rows } = await client.query(`select regexp_matches(config, '^postgres_cluster\\.(\\w+)=(.*)') as entry
+    from pg_db_role_setting join pg_database d on d.oid = setdatabase, unnest(setconfig) config where setrole = 0 and datname = 'postgres'`);
+  return Object.fromEntries(rows.map(({ entry }) => entry));
 }
+
+/** No proxy leads here, and who comes by another way from now on can only read. */
+export const close = (client: Client): Promise<unknown> =>
+  client.query(`${noting("entrance", "closed")}; alter role all set default_transaction_read_only = on`);
+
+/** This commit waits for the standbys, and so for all that has arrived before. */
+export const open = (client: Client): Promise<unknown> =>
+  client.query(
+    `set synchronous_commit = on; ${noting("entrance", "open")}; alter role all reset default_transaction_read_only`,
+  );

@@ -1,143 +1,135 @@
-import pg, { type Client } from "pg";
+import pg from "pg";
 import { UserError } from "../core/userError.ts";
 import { count } from "../drill/report.ts";
-import { findFollowed, forgetSource, subscription } from "../importing/follow.ts";
-import { ownTables } from "../importing/followable.ts";
-import { moveIn } from "../importing/moveIn.ts";
-import { nameOf, removeFromSource } from "../importing/onSource.ts";
-import { asSuperuser, exclusively, importer, isHalfDone, type Target } from "../importing/target.ts";
-import { jobsOn, Toolbox } from "../importing/toolbox.ts";
-import { until } from "../place/until.ts";
+import { sumUp } from "../importing/compareAll.ts";
+import { createSlotWithSnapshot } from "../importing/onSource.ts";
+import { exportSnapshot, jobsOn, type Toolbox } from "../importing/toolbox.ts";
 import type { Progress } from "../toolchain/run.ts";
-import { changedTables } from "./moveWrites.ts";
-import { ask, asSource, databasesOf, letIn, type Side, targetOf } from "./sides.ts";
+import { describe, differingLines, differingRows, differingSchema, sentTables, unequal } from "./compare.ts";
+import { analyze, asUpgrader, dump, restore } from "./copy.ts";
+import { note } from "./entrance.ts";
+import { publish, schema } from "./publish.ts";
+import { addRoles, letIn } from "./shared.ts";
+import { type Link, linksOf, nameOf, type Pair, slotFor, toolsFor } from "./sides.ts";
+import { catchUp, hasStream, isSubscribed, Stuck, subscribe, unsubscribe } from "./stream.ts";
 
-/** Copies every database that does not follow yet, compares each row, and has it follow from then on. */
-export async function followAll(from: Side, to: Side, progress: Progress): Promise<void> {
-  await refuseUnready(from);
-  await letIn(from);
-  await letIn(to);
-  await takeRoles(from, to);
-  const jobs = await jobsOn(to.container.engine);
-  for (const database of await databasesOf(from)) {
-    const found = await targetOf(to, database);
-    if (!found.isNew) {
-      const changed = await ask(from, (client) => changedTables(client, found), database);
-      const follows = (await findFollowed(found))?.enabled && !(await isHalfDone(found));
-      if (follows && changed.length === 0) continue;
-      if (follows) progress.note(`${database} is copied anew, since its schema has changed: ${changed.join("; ")}`);
-      await beginAnew(from, to, found);
+/** Has every database follow: one that does not, or that is not the same on both sides, is copied. */
+export async function followAll(pair: Pair, progress: Progress): Promise<void> {
+  const { from, to } = pair;
+  await Promise.all([letIn(from), letIn(to)]);
+  await addRoles(from, to);
+  await dropLeftovers(pair);
+  // Tools for monitoring look for theirs in the cluster's own database.
+  const extensions =
+    "select format('create extension if not exists %I schema public cascade', extname) from pg_extension where extnamespace = to_regnamespace('public')";
+  for (const statement of await from.values(extensions)) await to.rows(statement);
+  for (const link of await linksOf(pair)) {
+    await using tools = await toolsFor(link);
+    if (await isSubscribed(to, link.database)) {
+      const why = await whyNotEqual(link, tools, progress);
+      if (why === undefined) continue;
+      progress.note(`${nameOf(link)} is copied anew: ${why}`);
     }
-    const { owner } = await targetOf(from, database);
-    const target = { ...(await targetOf(to, database)), owner };
-    progress.note(`${database}:`);
-    await exclusively(target, async () => {
-      await using tools = await open(from);
-      const source = await asSource(from, database);
-      await tools.define("source", source.conninfo, source.files);
-      const compared = await moveIn({ tools, target, source, follow: true, jobs, progress });
-      if (compared.differences.length > 0)
-        throw new UserError(
-          `${database} was not copied as it is: ${compared.differences.map(({ table }) => table).join(", ")}`,
-        );
-      await survive(target);
-      progress.note(`${count(compared.tables)} tables with ${count(compared.rows)} rows were compared: all are equal.`);
-      const scheduled = await ask(from, (client) => jobsOf(client), database);
-      if (scheduled.length > 0)
-        progress.note(
-          `Jobs of pg_cron would run twice, so they are not copied. Schedule them after --finish: ${scheduled.join(", ")}`,
-        );
-    });
+    await copy(link, tools, progress);
   }
 }
 
-/** Before anything is copied. */
-async function refuseUnready(from: Side): Promise<void> {
-  for (const database of await databasesOf(from)) {
-    const followed = await findFollowed(await targetOf(from, database));
-    if (followed)
-      throw new UserError(
-        `${database} follows ${followed.address}. End that import first, or give it up. Nothing was copied.`,
-      );
-  }
-  const { rows } = await ask(from, (client) =>
-    client.query(`select format('%I.%I', nspname, relname) as name ${ownTables} and nspname <> 'postgres_cluster'`),
+/** Copies of databases that are no more. */
+export async function dropLeftovers(pair: Pair): Promise<void> {
+  const present = await pair.from.databases();
+  for (const database of await pair.to.databases()) if (!present.includes(database)) await drop({ ...pair, database });
+}
+
+async function drop(link: Link): Promise<void> {
+  const { to, database } = link;
+  const name = pg.escapeIdentifier(database);
+  await unsubscribe(link);
+  await to.leave(database);
+  if ((await to.databases()).includes(database)) await to.rows(`alter database ${name} is_template false`);
+  await to.rows(`drop database if exists ${name} with (force)`);
+}
+
+/** Changes of the schema that did not arrive since both sides were last found equal, the oldest first. */
+export const failuresOf = ({ to, database }: Link) =>
+  to.rows<{ id: string; what: string }>(`select id, what from ${schema}.failures order by at`, database);
+
+/** Undefined if the database follows, and has the same schema and the same rows. Clients go on meanwhile. */
+export async function whyNotEqual(link: Link, tools: Toolbox, progress: Progress): Promise<string | undefined> {
+  const { from, to, database } = link;
+  if (!(await hasStream(link))) return "it does not follow";
+  const some = (names: readonly string[]) =>
+    [...names.slice(0, 5), ...(names.length > 5 ? [`${names.length - 5} more`] : [])].join(", ");
+  const compare = async (update: (detail: string) => void) => {
+    await catchUp(link, update);
+    const harmless = (await failuresOf(link)).map(({ id }) => id);
+    const things = await differingSchema(link, update);
+    if (things.length > 0) return `not the same on both sides: ${some(things)}`;
+    const tables = await differingRows(link, tools, update);
+    if (tables.length > 0) return `rows differ in ${some(tables)}`;
+    for (const side of [from, to])
+      await side.rows(`delete from ${schema}.failures where id = any($1)`, database, [harmless]);
+    return undefined;
+  };
+  const why = await progress.step(`Comparing ${nameOf(link)}`, (update) =>
+    compare(update).catch((error) => (error instanceof Stuck ? error.message : Promise.reject(error))),
   );
-  if (rows.length > 0)
-    throw new UserError(
-      `The database postgres is the cluster's own, and is not copied, but it has ${rows.map(({ name }) => name).join(", ")}. Move that to a database of yours first, or drop it. Nothing was copied.`,
-    );
+  const [failure] = await failuresOf(link);
+  return why && failure ? `${why}\n  The first change that did not arrive: ${failure.what}` : why;
 }
 
-async function jobsOf(client: Client): Promise<readonly string[]> {
-  const { rowCount } = await client.query("select from pg_extension where extname = 'pg_cron'");
-  if (rowCount === 0) return [];
-  return (await client.query("select coalesce(jobname, command) as name from cron.job")).rows.map(({ name }) => name);
-}
-
-/** It goes on when another node leads those that it follows: standbys get a copy of its slot. */
-async function survive(target: Target): Promise<void> {
-  const set = async (what: string) =>
-    asSuperuser(target, (client) => client.query(`alter subscription ${subscription} ${what}`));
-  await set("disable");
-  const inUse = "55006"; // its reader ends a moment later
-  const done = () =>
-    set("set (failover = true)").catch((error) =>
-      error.code === inUse || /is active/.test(error.message) ? undefined : Promise.reject(error),
-    );
-  await until(done, {
-    timeout: 30_000,
-    onTimeout: () => new UserError(`The reader of ${target.database} does not end.`),
+/** As it is at the moment from which a new slot has all. The subscription comes last: where there is one, the copy is whole. */
+async function copy(link: Link, tools: Toolbox, progress: Progress): Promise<void> {
+  const { from, to, database } = link;
+  const name = nameOf(link);
+  await drop(link);
+  await publish({
+    client: await from.client(database),
+    watcher: await from.client(),
+    node: from.node,
+    say: progress.note,
   });
-  await set("enable");
-}
-
-/** Whatever an earlier run has copied goes. */
-async function beginAnew(from: Side, to: Side, target: Target): Promise<void> {
-  const { database } = target;
-  if (await findFollowed(target)) await forgetSource(target);
-  await ask(from, (client) => removeFromSource(client, nameOf(target)), database);
-  await ask(to, async (client) => {
-    await client.query(`drop database ${pg.escapeIdentifier(database)} with (force)`);
-    await client.query(`create role ${importer}`).catch(unlessThere);
-    await client.query(`comment on role ${importer} is null`);
-  });
-}
-
-/** What is written of a server can be read by a newer one, and its own programs know all that it has, also in its newest minor version. */
-const open = async ({ plan, container }: Side) =>
-  Toolbox.open(plan.stack, (await container.inspect())!.Image, plan.network, container.engine);
-
-/**
- * Roles are no part of a database: with their passwords, rights, members and settings. What only one of both versions knows of them stays
- * as it is.
- */
-export async function takeRoles(from: Side, to: Side): Promise<void> {
-  await using tools = await open(from);
-  const source = await asSource(from, "postgres");
-  await tools.define("source", source.conninfo, source.files);
-  const said = await tools.run("pg_dumpall -d service=source --roles-only --no-comments --no-tablespaces");
-  const statements = said.split("\n").filter((line) => /^(CREATE|ALTER) ROLE |^GRANT /.test(line));
-  await ask(to, (client) => runEach(client, statements));
-}
-
-/** What consumers read, and an import leaves out: publications, with their tables. */
-export async function takePublications(from: Side, to: Side): Promise<void> {
-  await using tools = await open(from);
-  for (const database of await databasesOf(from)) {
-    const source = await asSource(from, database);
-    await tools.define("source", source.conninfo, source.files);
-    const said = await tools.run("pg_dump -d service=source --schema-only");
-    const statements = said.split("\n").filter((line) => /^(CREATE|ALTER) PUBLICATION (?!import_)/.test(line));
-    await ask(to, (client) => runEach(client, statements), database);
+  await from.rows(`delete from ${schema}.failures; delete from ${schema}.wordings`, database);
+  try {
+    using keeper = await tools.session("source", `${asUpgrader} replication=database`);
+    const slot = `${slotFor(database)} LOGICAL pgoutput (SNAPSHOT 'export', FAILOVER)`;
+    const snapshot = await createSlotWithSnapshot(tools, keeper, slot, progress.note);
+    await addRoles(from, to);
+    const tables = await sentTables(tools, snapshot);
+    // At once: a table that is altered or emptied later can't be read as it was.
+    const [original, sums] = await progress.step(`Reading ${name}`, (update) =>
+      Promise.all([
+        describe(from, database, snapshot),
+        sumUp(tools, "source", snapshot, tables, 1),
+        dump(tools, update, snapshot),
+      ]),
+    );
+    await keeper.ask("select 1;"); // vacuum goes on
+    await progress.step(`Writing ${name}`, (update) => restore(tools, to, database, update));
+    using holder = await tools.session("target");
+    const [copied, jobs] = await Promise.all([exportSnapshot(holder), jobsOn(tools.container.engine)]);
+    const [made, found] = await progress.step(`Comparing ${name}`, (update) =>
+      Promise.all([
+        describe(to, database),
+        sumUp(tools, "target", copied, tables, jobs, update),
+        analyze(tools, "target"),
+      ]),
+    );
+    const wrong = unequal(tables, sums, found).map((table) => table.name);
+    if (wrong.length > 0)
+      throw new UserError(
+        `${name} was not copied as it is: ${wrong.join(", ")}. If a migration ran meanwhile, run this again.`,
+      );
+    const wordings = [...differingLines(original, made).keys()];
+    await from.rows(`insert into ${schema}.wordings select unnest($1::text[])`, database, [wordings]);
+    await note(await to.client(), "copied", (await to.values("select (extract(epoch from now()) * 1000)::bigint"))[0]!);
+    await subscribe(link);
+    const rows = [...sums.values()].reduce((all, { rows }) => all + rows, 0);
+    progress.note(
+      `${name} follows: ${count(tables.length)} tables with ${count(rows)} rows were compared, and all are equal.`,
+    );
+  } catch (error) {
+    // Its slot would keep WAL for nobody.
+    await unsubscribe(link).catch((another) => Promise.reject(new AggregateError([error, another])));
+    throw error;
   }
-}
-
-async function runEach(client: Client, statements: readonly string[]): Promise<void> {
-  for (const statement of statements) await client.query(statement).catch(unlessThere);
-}
-
-function unlessThere(error: { code?: string }): void {
-  const duplicateObject = "42710";
-  if (error.code !== duplicateObject) throw error;
 }

@@ -1,24 +1,108 @@
+import { say } from "../apply/environment.ts";
+import { expectOthers } from "../backups/borrow.ts";
 import { run } from "../core/command.ts";
-import { entranceScope } from "../core/plan.ts";
-import { formerVersion } from "../core/postgres/versions.ts";
-import { serverOf, writableNodes } from "../health/evidence.ts";
-import { pass } from "../health/finding.ts";
-import type { Live } from "../health/live.ts";
-import { nameOf } from "../importing/onSource.ts";
+import type { ClusterPlan, ScopePlan } from "../core/plan.ts";
+import { otherVersionOf, versionOf } from "../core/postgres/versions.ts";
+import { formatBytes } from "../core/units.ts";
+import { UserError } from "../core/userError.ts";
+import { dropSlot } from "../follow/subscription.ts";
+import { type Evidence, noAnswer, writableNodes } from "../health/evidence.ts";
+import { type Finding, fail, pass } from "../health/finding.ts";
+import type { Leader, Live, Mend } from "../health/live.ts";
+import { copier, upgrader } from "../nodes/render/patroni.ts";
+import { containerOf } from "../place/cluster.ts";
+import { createProgress } from "../toolchain/run.ts";
+import { close, note, notesOf } from "./entrance.ts";
+import { schema, unpublish } from "./publish.ts";
+import { Server, slotFor, slotPrefix } from "./sides.ts";
+import { isSubscribed } from "./stream.ts";
 
-/** Nodes with another version are of use only while they follow. */
+declare module "../health/evidence.ts" {
+  interface Evidence {
+    /** How nodes with another version follow. */
+    readonly upgrade?: readonly Finding[];
+  }
+}
+
 export const upgrade: Live = {
-  examine(evidence) {
-    const { plan } = evidence;
-    const other = plan.scopes.find(({ follows }) => follows);
-    const [primary] = writableNodes(evidence, entranceScope(plan));
-    const slots = primary && serverOf(evidence, primary)?.slots;
-    if (!other || !slots) return [];
-    const nodes = other.nodes.join(", ");
-    if (slots.some(({ name, active }) => name === nameOf({ plan, database: plan.database }) && active))
-      return [pass("upgrade", "follows", nodes)];
-    const { postgres } = plan.nodes.find(({ name }) => name === other.nodes[0])!;
-    const remedy = `if they are not copied right now: \`${run("upgrade")} --stack ${plan.stack} --to ${postgres ?? formerVersion}\``;
-    return [{ ...pass("upgrade", "does not follow", nodes), remedy }];
+  async look(plan, asked) {
+    const servers = await asked;
+    const found = plan.scopes
+      .filter(({ follows }) => follows)
+      .map((scope) => {
+        const unknown = (why: string) => [
+          pass("upgrade", `not known whether they follow: ${why}`, scope.nodes.join(", ")),
+        ];
+        const late = new Promise<Finding[]>((end) => setTimeout(end, 10_000, unknown("no answer in time")).unref());
+        return Promise.race([lookAt(plan, scope, servers).catch((error) => unknown(noAnswer(error).noAnswer)), late]);
+      });
+    return { upgrade: (await Promise.all(found)).flat() };
   },
+  examine: (evidence) => evidence.upgrade ?? [],
+  async instead(before, { spec }, isPreview) {
+    const version = versionOf(spec);
+    if (version === versionOf(before.spec) || otherVersionOf(before.spec) || otherVersionOf(spec)) return undefined;
+    const way = `To begin: ${command(spec)} --to ${version}`;
+    if (!isPreview) return way;
+    const { forecast, renderForecast } = await import("./forecast.ts");
+    return `${renderForecast(await forecast(before, version, createProgress()), version)}\n${way}`;
+  },
+  settle,
 };
+
+const command = ({ stack }: { readonly stack: string }) => `${run("upgrade")} --stack ${stack}`;
+
+const goOn = (plan: ClusterPlan) => `\`${command(plan)} --finish\`, or \`--back\`, goes on where it was cut off`;
+
+/** They are of use only while they follow; but clients don't depend on them. */
+async function lookAt(plan: ClusterPlan, scope: ScopePlan, servers: Evidence["servers"]): Promise<Finding[]> {
+  const [leads, follows] = [plan.scopes.find(({ name }) => name === scope.follows)!, scope].map(
+    (each) => writableNodes({ servers }, each)[0],
+  );
+  if (!leads || !follows) return [];
+  await using from = new Server(containerOf(plan, leads));
+  await using to = new Server(containerOf(plan, follows));
+  if ((await notesOf(await from.client())).entrance === "closed")
+    return [fail("upgrade", "clients don't reach it: the writes were to move to the other version", goOn(plan), leads)];
+  const version = versionOf(plan.nodes.find(({ name }) => name === follows)!);
+  const remedy = `unless that runs right now, this compares both versions, and copies what differs: \`${command(plan)} --to ${version}\``;
+  const lag = `select (pg_current_wal_lsn() - write_lsn)::float8 from pg_replication_slots join pg_stat_replication on pid = active_pid where slot_name = $1`;
+  const found = (await from.databases()).map(async (database): Promise<Finding> => {
+    const [behind] = await from.values<number | null>(lag, "postgres", [slotFor(database)]);
+    const first = `select format('at %s, this did not arrive: %s', at::timestamptz(0), what) from ${schema}.failures order by at limit 1`;
+    const [failure] = (await isSubscribed(to, database)) ? await to.values(first, database) : [];
+    const isRead = typeof behind === "number";
+    const state = `${database} ${isRead ? "follows" : "does not follow"} with PostgreSQL ${version}`;
+    if (isRead && !failure) return pass("upgrade", `${state}, ${formatBytes(Math.max(behind, 0))} behind`, follows);
+    return { ...pass("upgrade", [state, failure ?? []].flat().join("; "), follows), remedy };
+  });
+  return Promise.all(found);
+}
+
+/** Nodes that follow are closed; and without such nodes, nothing of an upgrade is left, also in a cluster that was restored from that time. */
+async function settle({ plan, scope, container, ask }: Leader, mend: Mend): Promise<void> {
+  const { entrance } = await ask(notesOf);
+  if (entrance === (scope.follows ? "open" : "closed"))
+    throw new UserError(
+      `Clients ${scope.follows ? "reach" : "don't reach"} ${scope.nodes.join(", ")}, and the stack's file says otherwise. What to do: ${goOn(plan)}`,
+    );
+  if (scope.follows && !entrance)
+    await mend("closed to clients", () => expectOthers(plan, scope).then(() => ask(close)));
+  if (plan.scopes.some(({ follows }) => follows)) return;
+  const { rowCount } = await ask((client) => client.query(`select from pg_roles where rolname = '${upgrader}'`));
+  if (rowCount === 0) return;
+  await mend("without what an upgrade has needed", async () => {
+    await using server = new Server(container);
+    const watcher = await server.client();
+    const slots = await server.values(
+      `select slot_name from pg_replication_slots where starts_with(slot_name, '${slotPrefix}')`,
+    );
+    if (slots.length > 0) await dropSlot(watcher, ...slots);
+    for (const database of await server.databases()) {
+      await unpublish({ client: await server.client(database), watcher, node: container.name, say });
+      await server.leave(database);
+    }
+    for (const name of ["entrance", "since", "copied"] as const) await note(watcher, name);
+    await watcher.query(`drop role if exists ${copier}, ${upgrader}`);
+  });
+}

@@ -1,197 +1,169 @@
-import type { Client } from "pg";
-import { run } from "../core/command.ts";
+import { isDeepStrictEqual } from "node:util";
 import { UserError } from "../core/userError.ts";
-import { ask as askForOne, setSequences, usedSequences } from "../follow/subscription.ts";
-import { changesOf, columnsOfTables, comeClose } from "../importing/finish.ts";
-import {
-  calm,
-  catchUp,
-  type Followed,
-  findFollowed,
-  forgetSource,
-  hurry,
-  noteSource,
-  pause,
-  resume,
-} from "../importing/follow.ts";
-import { ownTables } from "../importing/followable.ts";
-import { closeForWrites, nameOf, opening, removeFromSource } from "../importing/onSource.ts";
-import { asSuperuser, createImporter, dropImporter, openForWrites, type Target } from "../importing/target.ts";
-import { upgrader } from "../nodes/render/patroni.ts";
-import { Shell } from "../place/shell.ts";
-import { connect } from "../place/sql.ts";
+import { createSlot, dropSlot } from "../follow/subscription.ts";
+import type { Toolbox } from "../importing/toolbox.ts";
 import { until } from "../place/until.ts";
 import type { Progress } from "../toolchain/run.ts";
-import { readEntrance, resetEntrance, setEntrance } from "./entrance.ts";
-import { ask, asSource, databasesOf, type Side, targetOf } from "./sides.ts";
+import { awaitCalm, endClients, holdClients, says } from "./clients.ts";
+import { prepareConsumers } from "./consumers.ts";
+import { note, notesOf, open } from "./entrance.ts";
+import { failuresOf } from "./follow.ts";
+import { schema } from "./publish.ts";
+import { takeShared } from "./shared.ts";
+import { type Link, nameOf, type Pair, type Side, slotFor } from "./sides.ts";
+import { behind, catchUp, isSubscribed, mark, subscribe, unsubscribe } from "./stream.ts";
+import { connectSubscribers, slotsOfSubscribers, turnSubscribers } from "./subscribers.ts";
+import { carry, dropJobs, startJobs } from "./unsent.ts";
 
-/** A database on both sides. */
-interface Pair {
-  readonly database: string;
-  /** Where it follows. */
-  readonly target: Target;
-  readonly followed: Followed;
-  /** Where clients write. */
-  readonly client: Client;
+// The invariant: no `to` is opened before every `from` is closed, and has handed over all that it has. So whoever finds one `to` open
+// opens the others, and whoever finds none may open `from` again.
+
+/** A database that was just found to be the same on both sides. */
+export interface Compared extends Link {
+  readonly tools: Toolbox;
+}
+
+export interface Moved {
+  /** For how long nobody could write, in milliseconds. */
+  readonly paused: number;
+  /** Slots whose consumers may get the last changes a second time. */
+  readonly twice: readonly string[];
+}
+
+/** Like Promise.all, but nothing of it still runs when it fails. */
+async function each<T, R>(all: readonly T[], work: (one: T, index: number) => Promise<R>): Promise<R[]> {
+  const begun = all.map(work);
+  await Promise.allSettled(begun);
+  return Promise.all(begun);
 }
 
 /**
- * Has clients write to the other side, for all databases at once, and the former one follow that from then on. Returns for how many
- * milliseconds nobody could write. If it fails before that, everything is as it was. `prepare`: makes what clients expect there.
+ * Does all that can be done while clients write. Returns the pause, after which they write to the other side, in all databases at once.
+ * Whatever becomes of either, `settleWrites` has to follow.
  */
-export async function moveWrites(
-  from: Side,
-  to: Side,
-  prepare: () => Promise<void>,
+export async function prepareMove(
+  pairs: readonly Pair[],
+  links: readonly Compared[],
   progress: Progress,
-): Promise<number> {
-  const pairs: Pair[] = [];
-  try {
-    for (const database of await databasesOf(from)) {
-      const target = await targetOf(to, database);
-      const followed = target.isNew ? undefined : await findFollowed(target);
-      if (!followed?.enabled) throw new UserError(`${database} does not follow yet. Nothing was changed.`);
-      pairs.push({ database, target, followed, client: await connect(from.container, database) });
-    }
-    await Promise.all(pairs.map(refuseUnmovable));
-    await prepare();
-    await progress.step("Preparing the way back", () => Promise.all(pairs.map(keepForTheWayBack)));
-    return await progress.step("Moving the writes", (update) => switchOver(from, to, pairs, update));
-  } finally {
-    await Promise.all(pairs.map(({ client }) => client.end()));
-  }
-}
-
-/** What could still be committed when nobody follows any more, and where a replicated change could not be made. */
-async function refuseUnmovable({ client, target, database }: Pair): Promise<void> {
-  const faults = await changedTables(client, target);
-  if (faults.length > 0) {
-    const again = `${run("upgrade")} --stack ${target.plan.stack} --to …`;
-    throw new UserError(`The schema of ${database} has changed since the copy. Nothing was changed.
-${faults.map((fault) => `- ${fault}`).join("\n")}
-To have it copied anew, while clients go on: ${again}`);
-  }
-  const { rows } = await client.query("select gid from pg_prepared_xacts where database = current_database()");
-  if (rows.length > 0)
-    throw new UserError(
-      `${database} has prepared transactions: ${rows.map(({ gid }) => gid).join(", ")}. End them first. Nothing was changed.`,
-    );
-}
-
-/** Since the copy: PostgreSQL does not replicate that. `client`: where clients write. */
-export async function changedTables(client: Client, target: Target): Promise<readonly string[]> {
-  const read = async (client: Client) => {
-    const { rows } = await client.query(columnsOfTables);
-    return new Map<string, string>(rows.map(({ name, columns }) => [name, columns]));
-  };
-  return changesOf(await read(client), await asSuperuser(target, read));
-}
-
-/** From now on, the other side keeps what clients will write there. What it only replicates does not come back: see `origin`. */
-async function keepForTheWayBack({ target }: Pair): Promise<void> {
-  const name = nameOf(target);
-  await asSuperuser(target, async (client) => {
-    await removeFromSource(client, name);
-    const tables = `select string_agg(format('only %I.%I', nspname, relname), ', ') as all ${ownTables} and relpersistence = 'p'`;
-    const { all } = (await client.query(tables)).rows[0];
-    await client.query(`create publication ${name}${all ? ` for table ${all}` : ""}`);
-    await client.query("select pg_create_logical_replication_slot($1, 'pgoutput', failover => true)", [name]);
+): Promise<() => Promise<Moved>> {
+  const publisher = pairs.at(-1)!;
+  const [carriers, consumers] = await progress.step("Preparing the pause", async (update) => {
+    await each(pairs, ({ from, to }) => takeShared(from, to, "rollback"));
+    const carriers = await each(links, (link) => carry(link, link.tools));
+    const consumers = await each(pairs, (pair) => prepareConsumers(pair, update));
+    const keep = async (to: Side, database: string, slot: string) =>
+      createSlot(
+        { client: await to.client(database), watcher: await to.client(), node: to.node, say: progress.note },
+        slot,
+      );
+    for (const { to, database } of links) await keep(to, database, slotFor(database));
+    for (const slot of slotsOfSubscribers(pairs, "to")) await keep(publisher.to, publisher.to.plan.database, slot);
+    await connectSubscribers(pairs, "directly");
+    await comeClose(pairs, links, update);
+    return [carriers, consumers] as const;
   });
-}
-
-const asker = (client: Client) => ({ ask: (sql: string) => askForOne(client, sql) });
-
-async function switchOver(from: Side, to: Side, pairs: readonly Pair[], update: (detail: string) => void) {
-  await Promise.all(pairs.map(({ target, followed }) => hurry(target, followed)));
-  try {
-    await Promise.all(pairs.map(({ target, client }) => comeClose(target, asker(client), update)));
-    await setEntrance(from, "closed");
-    await says(from, "follower");
+  const handOver = async () => {
+    await each(pairs, ({ from }) => holdClients(from));
     const start = performance.now();
-    await letPoolGo(from);
-    await Promise.all(
-      pairs.map(async ({ database, target, client }) => {
-        await closeForWrites(asker(client), database);
-        await catchUp(target, asker(client), () => {});
-        const sequences = await usedSequences(client);
-        await asSuperuser(target, (client) => setSequences(client, sequences));
-        await pause(target);
-        await openForWrites(target);
-      }),
+    await each(pairs, ({ from }) => endClients(from));
+    await drain(publisher.from, slotsOfSubscribers(pairs, "from"));
+    const ends = await each(pairs, (pair) =>
+      drainAll(
+        pair,
+        links.filter(({ from }) => from === pair.from),
+      ),
     );
-    await setEntrance(to, "open");
-    await says(to, "primary");
-    return Math.round(performance.now() - start);
-  } catch (error) {
-    await ask(to, resetEntrance);
-    for (const { database, client } of pairs) await client.query(opening(database));
-    await ask(from, resetEntrance);
-    for (const { target, followed } of pairs) {
-      await calm(target, followed);
-      await asSuperuser(target, (client) => removeFromSource(client, nameOf(target)));
+    await each(pairs, ({ from, to }) => takeShared(from, to, "commit"));
+    await each(carriers, (again) => again());
+    const twice = await each(consumers, (finish, index) => finish(ends[index]!));
+    await each(pairs, async ({ to }) => note(await to.client(), "since", await mark(to)));
+    return { start, twice };
+  };
+  return async () => {
+    progress.note("Moving the writes …");
+    const { start, twice } = await handOver().catch(async (error) => {
+      // At once, also if `to` is gone. Where that fails, `settleWrites` finds who leads now.
+      await Promise.allSettled(pairs.map(async ({ from }) => open(await from.client())));
+      throw error;
+    });
+    for (const { to } of pairs) await open(await to.client());
+    await each(pairs, ({ to }) => says(to, "primary"));
+    return { paused: Math.round(performance.now() - start), twice: twice.flat() };
+  };
+}
+
+/** In milliseconds: what is under way when the pause begins arrives in it. */
+const atOnce = 300;
+
+async function comeClose(
+  pairs: readonly Pair[],
+  links: readonly Link[],
+  update: (detail: string) => void,
+): Promise<void> {
+  const arrivesAtOnce = async () => {
+    await each(pairs, ({ from }) => awaitCalm(from, update));
+    const start = performance.now();
+    await drain(pairs.at(-1)!.from, slotsOfSubscribers(pairs, "from"), 120_000);
+    for (const link of links) await catchUp(link, update);
+    return performance.now() - start < atOnce + 20 * links.length || undefined;
+  };
+  const tooFast =
+    "Clients write faster than the other nodes take it in, so the pause would be long. Try again when there is less to do.";
+  await until(arrivesAtOnce, { timeout: 120_000, onTimeout: () => new UserError(tooFast) });
+}
+
+/** Waits until the subscribers of these slots have all that is committed. Returns up to which position that is. */
+async function drain(from: Side, slots: readonly string[], timeout = 5000): Promise<string> {
+  const end = await mark(from);
+  for (const slot of slots) {
+    const onTimeout = () =>
+      new UserError(`The last changes of slot ${slot} did not arrive within ${timeout / 1000} s.`);
+    await until(async () => (await behind(from, slot, end)) === 0 || undefined, { timeout, interval: 5, onTimeout });
+  }
+  return end;
+}
+
+/** Throws a UserError if something has happened since the comparison that did not arrive. */
+async function drainAll({ from }: Pair, links: readonly Link[]): Promise<string> {
+  const databases = links.map(({ database }) => database);
+  if (!isDeepStrictEqual(await from.databases(), databases))
+    throw new UserError("A database was made or dropped just now.");
+  const end = await drain(from, databases.map(slotFor));
+  await each(links, async (link) => {
+    const [failure] = await failuresOf(link);
+    if (failure) throw new UserError(`A change of ${nameOf(link)} did not arrive just now: ${failure.what}`);
+  });
+  return end;
+}
+
+/** After a move, wherever it ended: clients write to one side again. Returns whether that is `to`. */
+export async function settleWrites(pairs: readonly Pair[]): Promise<boolean> {
+  const entranceOf = async (side: Side) => (await notesOf(await side.client())).entrance;
+  const hasMoved = (await each(pairs, ({ to }) => entranceOf(to))).includes("open");
+  if (hasMoved && (await each(pairs, ({ from }) => entranceOf(from))).some((entrance) => entrance !== "closed"))
+    throw new UserError(
+      "Nodes of both versions let clients in: one side has gone back to an earlier state. Stop its containers.",
+    );
+  for (const { from, to } of pairs) await open(await (hasMoved ? to : from).client());
+  return hasMoved;
+}
+
+/** Clients write to `from`. Has `to` follow it, if it led until now, and takes from it what only who leads has. Can be done again. */
+export async function settleFollowers(pairs: readonly Pair[]): Promise<void> {
+  for (const pair of pairs.toReversed()) {
+    const { from, to } = pair;
+    const { since } = await notesOf(await from.client());
+    if (since) await startJobs(from);
+    if (since && pair === pairs.at(-1)) await turnSubscribers(pairs, since);
+    for (const database of await to.databases()) {
+      if (since) await unsubscribe({ from: to, to: from, database });
+      if (await isSubscribed(to, database)) await to.rows(`select ${schema}.let_owners_write()`, database);
+      else if (since) await subscribe({ from, to, database }, since);
+      await dropJobs(to, database);
     }
-    throw error;
+    const slots = await to.values("select slot_name from pg_replication_slots where slot_type = 'logical'");
+    if (slots.length > 0) await dropSlot(await to.client(), ...slots);
+    for (const side of [to, from]) await note(await side.client(), "since");
   }
-}
-
-/** What proxies hear from the leader, which looks at itself a few times a second. */
-const says = ({ container, node }: Side, word: string) =>
-  until(
-    async () => {
-      const { stdout } = await Shell.in(container).run("exec 3<>/dev/tcp/localhost/8009 && head -c 100 <&3");
-      return stdout.startsWith(word) || undefined;
-    },
-    { timeout: 10_000, interval: 10, onTimeout: () => new UserError(`${node} does not say that it is ${word}.`) },
-  );
-
-/** Each of its connections ends with its transaction. One that takes longer than this ends with the others. */
-const longest = 5000;
-
-/** Besides the cluster itself, only the pools show its certificate. */
-const pooled = `select count(*)::int as left from pg_stat_activity join pg_stat_ssl using (pid)
-  where backend_type = 'client backend' and client_dn = '/CN=node' and usename <> all ('{replicator,rewind,subscriber,backup,${upgrader}}')`;
-
-async function letPoolGo(side: Side): Promise<void> {
-  const end = performance.now() + longest;
-  // So long after the server said so, somebody may come who has just heard the opposite.
-  const late = performance.now() + 150;
-  await ask(side, (client) =>
-    until(
-      async () => {
-        const { left } = (await client.query(pooled)).rows[0];
-        return (left === 0 && performance.now() > late) || performance.now() > end || undefined;
-      },
-      { timeout: 2 * longest, interval: 10, onTimeout: () => new UserError("The pool does not let go.") },
-    ),
-  );
-}
-
-/** Ends what was, and has the former side follow. Can be done again. */
-export async function followBack(from: Side, to: Side): Promise<void> {
-  for (const database of await databasesOf(to)) {
-    const target = await targetOf(to, database);
-    const name = nameOf(target);
-    if (await findFollowed(target)) await forgetSource(target);
-    await dropImporter(target);
-    const back = await targetOf(from, database);
-    const followed = await findFollowed(back);
-    if (followed?.enabled) continue;
-    await asSuperuser(back, (client) => removeFromSource(client, name));
-    await createImporter(back, false);
-    const source = await asSource(to, database);
-    if (!followed) await noteSource(back, { ...source, files: {} }, source.reach!);
-    await resume(back, name);
-  }
-}
-
-/** Ends following on both sides. Where a run was killed while nobody could write, clients write again. */
-export async function endFollowing(from: Side, to: Side): Promise<void> {
-  const isClosed = (await ask(from, readEntrance)) === "closed";
-  for (const database of await databasesOf(from)) {
-    if (isClosed) await ask(from, (client) => client.query(opening(database)));
-    const target = await targetOf(to, database);
-    if (!target.isNew && (await findFollowed(target))) await forgetSource(target);
-    await asSuperuser(await targetOf(from, database), (client) => removeFromSource(client, nameOf(target)));
-  }
-  if (isClosed) await ask(from, resetEntrance);
+  await connectSubscribers(pairs, "by the proxy");
 }

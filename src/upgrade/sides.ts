@@ -1,72 +1,177 @@
-import type { Client } from "pg";
-import { addressOf, paths } from "../core/paths.ts";
-import type { ClusterPlan, ScopePlan } from "../core/plan.ts";
+import { hash } from "node:crypto";
+import type { Client, QueryResultRow } from "pg";
+import { type Address, reach } from "../core/addresses.ts";
+import { run } from "../core/command.ts";
+import { paths } from "../core/paths.ts";
+import { type ClusterPlan, isEntrance, planOf, type ScopePlan } from "../core/plan.ts";
 import { UserError } from "../core/userError.ts";
 import type { Conninfo } from "../importing/conninfo.ts";
-import type { OpenSource } from "../importing/openSource.ts";
-import { findTarget, type Target } from "../importing/target.ts";
+import { Toolbox } from "../importing/toolbox.ts";
 import { Patroni } from "../nodes/patroni.ts";
-import { upgrader } from "../nodes/render/patroni.ts";
+import { copier } from "../nodes/render/patroni.ts";
 import type { Container } from "../place/container.ts";
-import type { Connections } from "../place/sql.ts";
+import { connect } from "../place/sql.ts";
+import { until } from "../place/until.ts";
 
-/** One of the two clusters of an upgrade, and who leads it. */
-export interface Side {
+/**
+ * A server, with one superuser's session in each database. None is ever opened again: so what was found out about the server holds for as
+ * long as it answers, and a failover ends the work.
+ */
+export class Server implements AsyncDisposable {
+  readonly container: Container;
+  private readonly clients = new Map<string, Promise<Client>>();
+
+  constructor(container: Container) {
+    this.container = container;
+  }
+
+  client(database = "postgres"): Promise<Client> {
+    const client = this.clients.get(database) ?? connect(this.container, database);
+    this.clients.set(database, client);
+    return client;
+  }
+
+  async rows<Row extends QueryResultRow>(sql: string, database?: string, values?: unknown[]): Promise<Row[]> {
+    return (await (await this.client(database)).query<Row>(sql, values)).rows;
+  }
+
+  /** The first one of each row. */
+  async values<T = string>(sql: string, database?: string, values?: unknown[]): Promise<T[]> {
+    return (await this.rows(sql, database, values)).map((row) => Object.values(row)[0]);
+  }
+
+  /** All in which somebody may have something. */
+  databases(): Promise<readonly string[]> {
+    return this.values(
+      `select datname from pg_database where datallowconn and datconnlimit <> -2 and ${isUsers} order by 1`,
+    );
+  }
+
+  /** Before a database is dropped. */
+  async leave(database: string): Promise<void> {
+    const [opened] = await Promise.allSettled([this.clients.get(database)]);
+    this.clients.delete(database);
+    if (opened.status === "fulfilled") await opened.value?.end();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all([...this.clients.keys()].map((database) => this.leave(database)));
+  }
+}
+
+/** Of a row of `pg_database`. */
+export const isUsers = "datname not in ('postgres', 'template0', 'template1')";
+
+/** The leader of a Patroni cluster. */
+export class Side extends Server {
   readonly plan: ClusterPlan;
   readonly scope: ScopePlan;
   readonly node: string;
-  readonly container: Container;
-  readonly connections: Connections;
+
+  private constructor(plan: ClusterPlan, scope: ScopePlan, node: string) {
+    super(new Patroni(plan, scope).container(node));
+    this.plan = plan;
+    this.scope = scope;
+    this.node = node;
+  }
+
+  /** A failover may be under way. */
+  static async find(plan: ClusterPlan, scope: ScopePlan): Promise<Side> {
+    const patroni = new Patroni(plan, scope);
+    const look = async () => {
+      const { name } = (await patroni.leader()) ?? {};
+      return name && (await patroni.ask(name, "GET", "/primary"))?.status === 200 ? name : undefined;
+    };
+    const onTimeout = () =>
+      new UserError(
+        `Nobody leads ${scope.nodes.join(", ")}. What to do: ${run("up")} --stack ${plan.stack}, and then this again.`,
+      );
+    return new Side(plan, scope, await until(look, { timeout: 40_000, interval: 200, onTimeout }));
+  }
+
+  /** Keeps other runs away until this session ends. That of a run which was just killed needs a moment for it. */
+  async lock(): Promise<void> {
+    const take = "select pg_try_advisory_lock(hashtext('postgres_cluster_upgrade'))";
+    await until(async () => (await this.values<boolean>(take))[0] || undefined, {
+      timeout: 5000,
+      onTimeout: () => new UserError(`Somebody else upgrades ${this.plan.stack} right now.`),
+    });
+  }
+
+  /** Past the proxy, which leads to one side alone. */
+  addressOf(node = this.node): Address {
+    return reach(this.plan.hosts, planOf(this.plan, node), "postgres");
+  }
+
+  /** How containers of the cluster reach whichever of these nodes leads. */
+  conninfo(dbname: string, user: string, nodes = this.scope.nodes): Conninfo {
+    const addresses = nodes.map((node) => this.addressOf(node));
+    return {
+      host: addresses.map(({ host }) => host).join(),
+      port: addresses.map(({ port }) => port).join(),
+      target_session_attrs: "primary",
+      connect_timeout: "10",
+      dbname,
+      user,
+      sslmode: "verify-full",
+      sslcert: paths.certificate,
+      sslkey: paths.certificate,
+      sslrootcert: paths.ca,
+    };
+  }
 }
 
-export async function findSide(plan: ClusterPlan, scope: ScopePlan, connections: Connections): Promise<Side> {
-  const leader = await new Patroni(plan, scope).leader();
-  if (!leader) throw new UserError(`Nobody leads ${scope.nodes.join(", ")} at the moment.`);
-  const container = new Patroni(plan, scope).container(leader.name);
-  return { plan, scope, node: leader.name, container, connections };
+/** Who has the clients by the stack's file, and who follows. */
+export interface Pair {
+  readonly from: Side;
+  readonly to: Side;
 }
 
-/** As superuser, on the leader. */
-export const ask = <T>({ connections, container }: Side, work: (client: Client) => Promise<T>, database?: string) =>
-  connections.use(container, work, database);
-
-/** Where its data goes: as an import sees it. */
-export const targetOf = ({ plan, scope, connections }: Side, database: string): Promise<Target> =>
-  findTarget(plan, connections, database, scope);
-
-/** All in which somebody may have something. */
-export async function databasesOf(side: Side): Promise<readonly string[]> {
-  const query = `select datname from pg_database where not datistemplate and datallowconn and datname <> 'postgres' order by datname`;
-  return (await ask(side, (client) => client.query(query))).rows.map(({ datname }) => datname);
-}
-
-/** Lets the other side in, which shows the cluster's certificate. Nothing else is a superuser over the network, and nothing for longer. */
-export const letIn = (side: Side): Promise<unknown> =>
-  ask(side, (client) =>
-    client.query(
-      `do $$ begin create role ${upgrader} superuser login; exception when duplicate_object then null; end $$`,
-    ),
+/** One, or in mode logical one for each subscriber, and then the publisher's. Their sessions end with `resources`. */
+export async function findPairs(plan: ClusterPlan, resources: AsyncDisposableStack): Promise<readonly Pair[]> {
+  const find = async (scope: string) =>
+    resources.use(await Side.find(plan, plan.scopes.find(({ name }) => name === scope)!));
+  const isLast = ({ follows }: ScopePlan) => Number(isEntrance(plan, follows!));
+  const following = plan.scopes.filter(({ follows }) => follows).toSorted((a, b) => isLast(a) - isLast(b));
+  return Promise.all(
+    following.map(async ({ name, follows }) => ({ from: await find(follows!), to: await find(name) })),
   );
+}
 
-/** As something to be imported: how programs reach its leader now, and how the nodes of the other side reach whoever leads. */
-export async function asSource({ plan, scope, node, container }: Side, database: string): Promise<OpenSource> {
-  const address = (await container.inspect())!.NetworkSettings.Networks[plan.network]!.IPAddress;
-  const common = { port: "5432", dbname: database, user: upgrader, sslmode: "verify-full" };
-  const [certificate, authority] = await Promise.all(
-    [paths.certificate, paths.ca].map((path) => container.run(["cat", path])),
+/** A database on both sides. */
+export interface Link extends Pair {
+  readonly database: string;
+}
+
+export const linksOf = async (pair: Pair): Promise<readonly Link[]> =>
+  (await pair.from.databases()).map((database) => ({ ...pair, database }));
+
+/** For people. */
+export const nameOf = ({ from, database }: Link): string =>
+  from.plan.logical ? `${database} of ${from.scope.name}` : database;
+
+export const slotPrefix = "postgres_cluster_upgrade_";
+
+/** A database may be called anything, and a slot may not. */
+export const slotFor = (database: string): string =>
+  `${slotPrefix}${database.replaceAll(/[^a-z0-9]/g, "_").slice(0, 28)}_${hash("sha256", database).slice(0, 8)}`;
+
+/** The programs are those of `from`: they know all that it has, also in its newest minor version. They log in as no superuser. */
+export async function toolsFor({ from, to, database }: Link): Promise<Toolbox> {
+  const { plan, container } = from;
+  const [found, own, authority] = await Promise.all([
+    container.inspect(),
+    container.readFile(paths.certificate),
+    container.readFile(paths.ca),
+  ]);
+  const tools = await Toolbox.open(plan.stack, found!.Image, plan.network, to.container.engine);
+  const files = { sslcert: own!, sslkey: own!, sslrootcert: authority! };
+  await tools.define("source", from.conninfo(database, copier, [from.node]), files);
+  // Standbys have all of it before clients come.
+  await tools.define(
+    "target",
+    { ...to.conninfo(database, copier, [to.node]), options: "-c synchronous_commit=local" },
+    files,
   );
-  const own = { sslcert: paths.certificate, sslkey: paths.certificate, sslrootcert: paths.ca };
-  const reach: Conninfo = {
-    ...common,
-    ...own,
-    host: scope.nodes.map(addressOf).join(","),
-    target_session_attrs: "read-write",
-  };
-  return {
-    name: scope.nodes.join(", "),
-    conninfo: { ...common, ...own, host: addressOf(node), hostaddr: address },
-    files: { sslcert: certificate!, sslkey: certificate!, sslrootcert: authority! },
-    reach,
-    [Symbol.asyncDispose]: async () => {},
-  };
+  return tools;
 }

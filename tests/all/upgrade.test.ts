@@ -1,110 +1,151 @@
-import pg from "pg";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { until } from "../../src/place/until.ts";
-import { freePorts, startCluster, type TestCluster } from "../integration/support/cluster.ts";
+import { paths } from "../../src/core/paths.ts";
+import { ThrowAwayContainer } from "../../src/place/throwAway.ts";
+import { checkOut } from "../integration/support/checkOut.ts";
+import { freePorts, TestCluster } from "../integration/support/cluster.ts";
 import { provideDebian } from "../integration/support/newerDebian.ts";
+import { query } from "../integration/support/query.ts";
+import {
+  leaderOf,
+  outputOf,
+  psql,
+  refusalOf,
+  script,
+  versionAt,
+  whileWriting,
+} from "../integration/support/upgrading.ts";
 
-/** From 17 to 18 and back, while an application writes through the pool. */
+/** One story: a cluster that a released version has made goes from 17 to 18, back, and there again, while its life goes on. */
 let cluster: TestCluster;
+let pooled: string;
+let consumer: ThrowAwayContainer | undefined;
+const sorted = "Zürich's";
+const patiently = { timeout: 60_000, interval: 500 };
+
 beforeAll(async () => {
   await provideDebian(18);
-  cluster = await startCluster("quorum", {
+  cluster = await TestCluster.create({
+    mode: "quorum",
     nodes: [{ name: "pg-1" }, { name: "pg-2" }],
+    synchronous: { dataDurability: "preferred" },
     pooling: { port: await freePorts() },
-    databases: [{ name: "orders" }],
+    databases: [{ name: "app", extensions: ["pg_cron"] }],
     roles: [{ name: "clerk", access: "write" }],
-    slots: [{ name: "reader" }],
+    slots: [{ name: "reader", plugin: "wal2json" }],
   });
-  for (const database of ["app", "orders"]) {
-    const leader = await cluster.primary();
-    await cluster.sql(
-      leader,
-      "create table item (id bigint generated always as identity primary key, name text)",
-      database,
-    );
-    await cluster.sql(leader, `alter table item owner to ${database}`, database);
-  }
-});
-afterAll(() => cluster?.[Symbol.asyncDispose]());
-
-/** A client that never connects again, and what it was told. */
-async function write(connectionString: string) {
-  const client = new pg.Client({ connectionString });
-  await client.connect();
-  const told: string[] = [];
-  let goesOn = true;
-  const work = (async () => {
-    while (goesOn) {
-      const { rows } = await client.query<{ id: string }>("insert into item (name) values ('a') returning id");
-      told.push(rows[0]!.id);
-    }
-  })();
-  return async () => {
-    goesOn = false;
-    await work;
-    const { rows } = await client.query<{ id: string }>("select id from item order by id");
-    await client.end();
-    const there = new Set(rows.map(({ id }) => id));
-    return { told: told.length > 0, lost: told.filter((id) => !there.has(id)), twice: rows.length - there.size };
-  };
-}
-
-const versionOf = async (connectionString: string) => {
-  const client = new pg.Client({ connectionString });
-  await client.connect();
-  const { rows } = await client.query("select current_setting('server_version_num')::int / 10000 as version");
-  await client.end();
-  return rows[0].version;
-};
-
-/** Of one version. */
-async function leaderOf(nodes: readonly string[]): Promise<string> {
-  for (const node of nodes) {
-    const [row] = await cluster.sql(node, "select pg_is_in_recovery() as standby").catch(() => []);
-    if (row?.standby === false) return node;
-  }
-  throw new Error(`nobody leads ${nodes.join(", ")}`);
-}
-
-test("clients see no error and lose no row, there and back; then the former nodes go", async () => {
-  const strings: Record<string, string> = JSON.parse(
-    await cluster.pulumi("stack", "output", "connectionStrings", "--show-secrets", "--json"),
-  );
-  const pooled = (await cluster.pulumi("stack", "output", "pooledConnectionString", "--show-secrets")).trim();
-  await cluster.run("upgrade", "--to", "18");
-  expect(await versionOf(pooled)).toBe(17);
-  // A migration while they follow, and what a consumer reads.
-  await cluster.sql(await cluster.primary(), "create table later (id int primary key)", "orders");
-  await cluster.sql(await cluster.primary(), "alter publication reader add table item", "app");
-  const refused = await cluster.try("upgrade", "--finish");
-  expect([refused.exitCode, refused.stderr]).toEqual([1, expect.stringContaining("table public.later is new")]);
-  await cluster.run("upgrade", "--to", "18");
-  // A failover on either side.
-  for (const { nodes } of cluster.plan.scopes) {
-    const leader = await leaderOf(nodes);
-    await cluster.container(leader).handle.kill();
-    await until(async () => (await leaderOf(nodes).catch(() => leader)) !== leader || undefined, {
-      timeout: 60_000,
-      onTimeout: () => new Error(`nobody takes over from ${leader}`),
-    });
-  }
+  checkOut(cluster, "d2f9de3");
   await cluster.up();
-  for (const [step, version] of [
-    ["--finish", 18],
-    ["--back", 17],
-    ["--finish", 18],
-  ] as const) {
-    const stop = await write(pooled);
+  checkOut(cluster);
+  await cluster.up();
+  pooled = await outputOf(cluster, "pooledConnectionString");
+  await psql(cluster, script("before"));
+  await psql(cluster, `create database "${sorted}" template template0 locale_provider icu icu_locale 'de'`);
+}, 20 * 60_000);
+afterAll(async () => {
+  await consumer?.[Symbol.asyncDispose]();
+  await cluster?.[Symbol.asyncDispose]();
+});
+
+/** All that clients could notice, asked without anything of the upgrade. */
+const state = () =>
+  psql(
+    cluster,
+    `select format('select %L, %L, %L, md5(string_agg(to_jsonb(t)::text, '''' order by to_jsonb(t)::text)) from %1$s t', oid::regclass, relowner::regrole,
+        (select array_agg(a::text order by a::text) from unnest(relacl) a))
+      from pg_class where relkind in ('r', 'm', 'v') and relnamespace::regnamespace::text in ('public', '"My Schema"')
+        and relname !~ 'ticks|made|witness' order by relname \\gexec
+     select last_value, is_called from invoice union all select last_value, is_called from item_id_seq;
+     select oid, lomowner::regrole, md5(lo_get(oid)) from pg_largeobject_metadata order by 1;
+     select indexdef from pg_indexes where schemaname = 'public' order by 1;
+     select proname, proowner::regrole from pg_proc where proname ~ '^(twice|who$)' order by 1;
+     select rolname, rolpassword, rolconnlimit, rolvaliduntil, rolbypassrls from pg_authid where rolname !~ '^(pg_|postgres_cluster_)' order by 1;
+     select datname, datlocale from pg_database order by 1;
+     select jobid, jobname, command from cron.job order by 1;
+     select evtname from pg_event_trigger where evtname = 'note_made';
+     select rolconfig from pg_roles where rolname = 'auditor';
+     show work_mem; show timezone`,
+  );
+
+async function failOver(which: "clients" | "followers"): Promise<void> {
+  await cluster.container(await leaderOf(cluster, which)).handle.kill();
+  await leaderOf(cluster, which);
+  await cluster.up();
+}
+
+test("nodes with 18 follow, also through a failover on either side", async () => {
+  expect(await whileWriting(pooled, () => cluster.run("upgrade", "--to", "18"))).toEqual([]);
+  expect(await versionAt(pooled)).toBe(17);
+  expect(await refusalOf(cluster, "upgrade", "--finish")).toContain("Nobody reads from slot reader");
+  await psql(cluster, "create role consumer login replication password 'reads'");
+  const { name: stack, plan } = cluster;
+  const image = (await cluster.container("pg-1").inspect())!.Image;
+  consumer = await ThrowAwayContainer.start({
+    stack,
+    purpose: "consumer",
+    image,
+    network: plan.network,
+    scratch: paths.dataVolume,
+  });
+  // It comes back by itself, and asks for what follows the last position that it has seen.
+  const address = "postgres://consumer:reads@proxy.cluster.internal/app";
+  await consumer.container.open([
+    "pg_recvlogical",
+    "-d",
+    address,
+    "--slot=reader",
+    "--start",
+    "-F1",
+    "-s1",
+    "-f/tmp/read",
+    "-oformat-version=2",
+  ]);
+  await failOver("followers");
+  await failOver("clients");
+  await expect
+    .poll(async () => (await cluster.try("status")).stdout, patiently)
+    .toContain("app follows with PostgreSQL 18");
+});
+
+test.each([
+  [1, "--finish", 18],
+  [2, "--back", 17],
+  [3, "--finish", 18],
+])("after migration %i, %s has all on %i, and clients of the pool see no error", async (n, step, version) => {
+  if (n === 2) await failOver("clients");
+  await psql(cluster, script("meanwhile"), `--set=n=${n}`);
+  await expect
+    .poll(() => psql(cluster, "select active from pg_replication_slots where slot_name = 'reader'"), patiently)
+    .toBe("t");
+  const before = await state();
+  const errors = await whileWriting(pooled, async () => {
     await cluster.run("upgrade", step);
-    expect(await stop(), step).toEqual({ told: true, lost: [], twice: 0 });
-    expect(await versionOf(pooled)).toBe(version);
-    // With the passwords that they had.
-    for (const name of ["orders", "clerk"]) expect(await versionOf(strings[name]!), name).toBe(version);
-  }
-  const leader = cluster.plan.scopes.find(({ follows }) => !follows)!.nodes[0]!;
-  const read = "select tablename from pg_publication_tables where pubname = 'reader'";
-  expect(await cluster.sql(leader, read, "app")).toEqual([{ tablename: "item" }]);
-  await cluster.run("upgrade", "--done");
+    const table = await psql(cluster, "select relname from pg_class where relname ~ 'witness'");
+    const written = (await psql(cluster, `select number from ${table}`)).split("\n");
+    const missed = async () => {
+      const read = new Set(
+        (await consumer!.run(["grep", "-oP", `"${table}".*"value":\\K\\d+`, "/tmp/read"])).split("\n"),
+      );
+      return written.filter((number) => !read.has(number));
+    };
+    await expect.poll(missed, patiently).toEqual([]);
+  });
+  expect(errors).toEqual([]);
+  expect(await versionAt(pooled)).toBe(version);
+  expect(await state()).toBe(before);
+  expect(await versionAt(pooled.replace(/\/\/.*@/, `//migrator${n}:moves@`))).toBe(version);
+  expect(await query(pooled, "select distinct tenant from secret")).toEqual([{ tenant: "app" }]);
+  await psql(cluster, "truncate ticks");
+  await expect.poll(() => psql(cluster, "select distinct version from ticks"), patiently).toBe(`${version}`);
+});
+
+test("the former nodes go, and nothing of the upgrade stays", async () => {
+  const before = await state();
+  expect(await whileWriting(pooled, () => cluster.run("upgrade", "--done"))).toEqual([]);
   expect((await cluster.run("status")).stdout).not.toMatch(/pg-1|pg-2/);
-  expect(await versionOf(pooled)).toBe(18);
+  expect(await state()).toBe(before);
+  const left = `select nspname from pg_namespace where nspname ~ 'upgrade' union all select rolname from pg_roles where rolname ~ 'upgrade|copy'
+    union all select slot_name from pg_replication_slots where slot_name ~ 'upgrade' union all select pubname from pg_publication
+    union all select evtname from pg_event_trigger where evtname ~ 'upgrade' union all select relname from pg_class where relreplident = 'f'`;
+  expect(await psql(cluster, left)).toBe("");
+  await cluster.pulumi("preview", "--expect-no-changes");
 });

@@ -1,10 +1,12 @@
 import Docker from "dockerode";
 import { describe, expect, test } from "vitest";
 import { versions } from "../../src/core/postgres/versions.ts";
+import type { Account } from "../../src/drill/witness.ts";
 import { buildImage, imageOf } from "../../src/place/buildImage.ts";
 import { ThrowAwayContainer } from "../../src/place/throwAway.ts";
 import { ensureBaseImage } from "../../src/toolchain/baseImage.ts";
 import { createProgress } from "../../src/toolchain/run.ts";
+import { freePorts, startCluster } from "../integration/support/cluster.ts";
 import { doMainJob } from "../integration/support/mainJob.ts";
 import { provideDebian } from "../integration/support/newerDebian.ts";
 
@@ -34,6 +36,26 @@ describe.each(versions)("PostgreSQL %i", (version) => {
   });
 
   test("the main job", () => doMainJob(version));
+
+  test.runIf(versions.includes(version + 1))("a drill moves the writes to the next version, and back", async () => {
+    for (const each of [version, version + 1]) await provideDebian(each);
+    const config = {
+      postgres: version,
+      nodes: [{ name: "pg-1" }, { name: "pg-2" }],
+      pooling: { port: await freePorts() },
+    };
+    await using cluster = await startCluster("quorum", config);
+    const declared = cluster.plan;
+    const { stdout } = await cluster.run("drill", "--scenario", "upgrade", "--pooled", "--rate", "50", "--json");
+    const { lost, unexpected, errors, leaders }: Account = JSON.parse(stdout).account;
+    expect({ lost, unexpected, errors, terms: leaders.length }).toEqual({
+      lost: [],
+      unexpected: [],
+      errors: {},
+      terms: 3,
+    });
+    expect(cluster.plan).toEqual(declared);
+  });
 });
 
 const script = `cp -a /usr/local/share/trial /tmp

@@ -1,4 +1,4 @@
-import { isMap, isScalar, isSeq, parseDocument, stringify, type YAMLMap, type YAMLSeq } from "yaml";
+import { isMap, isScalar, isSeq, parseDocument, type Scalar, stringify, type YAMLMap, type YAMLSeq } from "yaml";
 import { projectName, stackConfigPath } from "../spec.ts";
 import { UserError } from "../userError.ts";
 
@@ -100,6 +100,17 @@ export function removeNodes(stack: string, text: string, names: readonly string[
     const [after = ""] = /^\s*,\s*/.exec(former.slice(to)) ?? [];
     const [before = ""] = (after === "" && /,\s*$/.exec(former.slice(0, from))) || [];
     return replaced(former, [from - before.length, to + after.length], "");
+  }, text);
+}
+
+/** The text in which no node has a version of its own. */
+export function withoutVersionsOfNodes(stack: string, text: string): string {
+  return (nodesAt(stack, text).items as YAMLMap<Scalar, Scalar>[]).reduceRight((former, { items }) => {
+    const index = items.findIndex(({ key }) => key.value === "postgres");
+    if (index < 0) return former;
+    const [before, own, after] = [items[index - 1], items[index]!, items[index + 1]];
+    const range = after ? [own.key.range![0], after.key.range![0]] : [before!.value!.range![1], own.value!.range![1]];
+    return replaced(former, range, "");
   }, text);
 }
 

@@ -1,10 +1,7 @@
-import { clientHost } from "../addresses.ts";
+import { clientHost, nodesOnHost } from "../addresses.ts";
 import type { HostSpec, NodeSpec } from "../spec.ts";
 import type { keys } from "./keys.ts";
 import type { Section } from "./section.ts";
-
-/** As many nodes as `internalPorts` has room for. */
-const nodesOnHost = 4;
 
 /** The Engine in use, unless others are declared. */
 export function readHosts(root: Section<typeof keys>, publishAddress: string): readonly HostSpec[] {

@@ -142,6 +142,15 @@ const own = {
         schema: v.pipe(v.string("is not text"), v.description("the publisher's name")),
         mode: "logical",
       },
+      succeeds: {
+        text: "The node whose task it has got by an upgrade: `publisher`, `subscribers`, outputs and backups go on with that name. `upgrade` sets it.",
+        schema: v.pipe(
+          v.string("is not text"),
+          v.regex(/^[a-z][a-z0-9-]*$/, "is not the name of a node"),
+          v.description("the name of a present or former node"),
+        ),
+        mode: "logical",
+      },
     },
   },
   hosts: {

@@ -9,10 +9,12 @@ import {
   type ClusterSpec,
   type Mode,
   type NodeSpec,
+  ownNodes,
   type ResourcesSpec,
   type RotationSpec,
   type SynchronousSpec,
   stackConfigPath,
+  taskOf,
 } from "../spec.ts";
 import { Faults, type RawMapping } from "./faults.ts";
 import { readHost, readHosts, refuseCrowds } from "./hosts.ts";
@@ -153,7 +155,8 @@ function readNodes(root: Root, { stack, mode, resources, hosts, version }: Clust
       resources: readResources(section.section("resources"), resources),
       ...(own !== version && { postgres: own }),
       ...readHost(section, hosts),
-      ...(mode === "logical" && declared({ port: section.read("port"), follows: section.read("follows") })),
+      ...(mode === "logical" &&
+        declared({ port: section.read("port"), follows: section.read("follows"), succeeds: section.read("succeeds") })),
     };
   });
   refuseCrowds(root, nodes);
@@ -165,20 +168,23 @@ function readNodes(root: Root, { stack, mode, resources, hosts, version }: Clust
   return nodes;
 }
 
-/** Those with the cluster's own version. */
-const ownNodes = (nodes: readonly NodeSpec[]) => nodes.filter(({ postgres }) => postgres === undefined);
-
 /** An upgrade has two sets of nodes, each of which could do the work alone. */
 function refuseMixture(root: Root, nodes: readonly NodeSpec[], mode: Mode): void {
   const others = nodes.filter(({ postgres }) => postgres !== undefined);
   const allowed = "nodes with the cluster's version, and during an upgrade as many with one other";
   const refuse = (problem: string) => root.refuse("nodes", problem, allowed, `\`${named("upgrade")}\` declares them`);
   if (others.length === 0) return;
-  if (mode === "logical") refuse("have several versions of PostgreSQL, in mode logical");
-  else if (others.length === nodes.length) refuse("all have another version of PostgreSQL than the cluster");
+  const tasksOf = (some: readonly NodeSpec[]) =>
+    some
+      .map((node) => `${taskOf(node)} ${node.port}`)
+      .sort()
+      .join();
+  if (others.length === nodes.length) refuse("all have another version of PostgreSQL than the cluster");
   else if (new Set(others.map(({ postgres }) => postgres)).size > 1)
     refuse("have more than two versions of PostgreSQL");
   else if (others.length !== nodes.length - others.length) refuse("are not as many of each version");
+  else if (mode === "logical" && tasksOf(others) !== tasksOf(ownNodes(nodes)))
+    refuse("don't have the same tasks and ports in both versions");
 }
 
 /** A node's name is a host name, and the longest name made of it is its volume's. */

@@ -9,7 +9,7 @@ export function renderPatroni(
   arbiters: readonly Address[],
   logins: readonly string[],
 ): string {
-  const isUpgraded = nodes.some(({ postgres }) => postgres !== undefined);
+  const upgrading = nodes.some(({ postgres }) => postgres !== undefined) ? [upgrader, copier] : [];
   const { ca, certificate } = paths;
   const client = { sslmode: "verify-full", sslrootcert: ca, sslcert: certificate, sslkey: certificate };
   return asYaml({
@@ -68,7 +68,7 @@ export function renderPatroni(
       pg_hba: accessRules(
         database,
         ["samenet", ...(isSpread({ hosts }) ? hosts.map(({ address }) => `${address}/32`) : [])],
-        [...logins.map((role) => ["postgres", role] as const), ...(isUpgraded ? [["all", upgrader] as const] : [])],
+        [...logins.map((role) => ["postgres", role] as const), ...upgrading.map((role) => ["all", role] as const)],
       ),
       pg_ident: [
         "node postgres replicator",
@@ -76,7 +76,7 @@ export function renderPatroni(
         "node node rewind",
         "node node subscriber",
         "node node backup",
-        ...[...logins, ...(isUpgraded ? [upgrader] : [])].map((role) => `node node ${role}`),
+        ...[...logins, ...upgrading].map((role) => `node node ${role}`),
       ],
     },
   });
@@ -84,6 +84,8 @@ export function renderPatroni(
 
 /** As this role, the nodes of an upgrade read those that they follow. It is there as long as that lasts. */
 export const upgrader = "postgres_cluster_upgrade";
+/** The same for rows: to read or write one can run a function of its table's owner, so this one is no superuser. */
+export const copier = "postgres_cluster_copy";
 
 const fixedParameters = {
   unix_socket_directories: paths.socketDirectory,
@@ -159,6 +161,7 @@ export function renderNode(
     postgresql: {
       connect_address: hostAndPort(at(name, "postgres")),
       clone: { stanza },
+      ...(postgres && { bin_name: { initdb: "/usr/local/bin/initdb-ahead" } }),
       ...(Object.keys(own).length > 0 && { parameters: own }),
     },
   });

@@ -117,8 +117,18 @@ export class TestCluster implements AsyncDisposable {
 
   /** Like `try`, with a Ctrl-C as soon as it has said `words`. */
   async interrupt(words: string, verb: string, ...options: readonly string[]): Promise<CommandResult> {
+    return this.disturb(words, (group) => process.kill(-group, "SIGINT"), verb, ...options);
+  }
+
+  /** Like `try`, and something happens as soon as it has said `words`. */
+  async disturb(
+    words: string,
+    happens: (group: number) => void,
+    verb: string,
+    ...options: readonly string[]
+  ): Promise<CommandResult> {
     this.applied = undefined;
-    return this.process(process.execPath, [this.main, verb, "--stack", this.name, ...options], words);
+    return this.process(process.execPath, [this.main, verb, "--stack", this.name, ...options], { words, happens });
   }
 
   /** Pulumi's own command, on this stack, as a user calls it. */
@@ -189,9 +199,9 @@ export class TestCluster implements AsyncDisposable {
     return (await withConnection(this.container(node), work, database)).rows;
   }
 
-  /** The node that accepts writes. */
-  async primary(): Promise<string> {
-    for (const { name } of this.plan.nodes) {
+  /** The node that accepts writes: of these, or of all. */
+  async primary(nodes: readonly string[] = this.plan.nodes.map(({ name }) => name)): Promise<string> {
+    for (const name of nodes) {
       const [row] = await this.sql(name, "select pg_is_in_recovery() as standby").catch(() => []);
       if (row?.standby === false) return name;
     }
@@ -224,7 +234,11 @@ export class TestCluster implements AsyncDisposable {
     return this.process(process.execPath, args);
   }
 
-  private async process(command: string, args: readonly string[], interruptAt?: string): Promise<CommandResult> {
+  private async process(
+    command: string,
+    args: readonly string[],
+    at?: { words: string; happens: (group: number) => void },
+  ): Promise<CommandResult> {
     // The copy chooses its own backend and passphrase, and takes this checkout's Pulumi.
     const {
       PULUMI_BACKEND_URL: _,
@@ -251,9 +265,9 @@ export class TestCluster implements AsyncDisposable {
     const output = { stdout: "", stderr: "" };
     for (const name of ["stdout", "stderr"] as const) {
       child[name].setEncoding("utf8").on("data", (text: string) => {
-        const said = interruptAt === undefined || output.stderr.includes(interruptAt);
+        const said = at === undefined || output.stderr.includes(at.words);
         output[name] += text;
-        if (!said && output.stderr.includes(interruptAt!)) process.kill(-child.pid!, "SIGINT");
+        if (!said && output.stderr.includes(at.words)) at.happens(child.pid!);
       });
     }
     const [exitCode] = await once(child, "close");

@@ -2,7 +2,7 @@
 
 -- The statements of a string as clients send it, each with its words: lower case, outside of quotes, comments and parentheses.
 create or replace function postgres_cluster.split(query text, out statement text, out words text) returns setof record
-  language plpgsql stable set search_path = '' as $$
+  language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   plain text; mark text; -- a piece of text, and the sign that ends it
   inside text := '';     -- the sign that began the quotes or the comment that the text is in
@@ -57,7 +57,7 @@ end $$;
 
 -- The string that has the running statement in it: what a function runs is in the context, each time as a string of its own. Null if
 -- that can't be said.
-create or replace function postgres_cluster.running_string(context text) returns text language plpgsql set search_path = '' as $$
+create or replace function postgres_cluster.running_string(context text) returns text language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   callers text := substr(context, strpos(context || E'\n', E'\n') + 1) || E'\nSQL ';
   called text[] := regexp_match(callers, '^SQL function "([^\n]*)" statement (\d+)\n');
@@ -74,7 +74,7 @@ end $$;
 -- Which statement of a string runs now: the next one with these first words. What is known of the string is kept until the end of
 -- its transaction. Null if that can't be said.
 create or replace function postgres_cluster.running_statement(query text, tag text) returns text
-  language plpgsql set search_path = '' as $$
+  language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   known jsonb := nullif(current_setting('postgres_cluster.string', true), '');
   key text := md5(query) || statement_timestamp();

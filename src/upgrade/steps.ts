@@ -1,0 +1,117 @@
+import { haveProven } from "../backups/borrow.ts";
+import { run } from "../core/command.ts";
+import { paths } from "../core/paths.ts";
+import { type ClusterPlan, isEntrance, withRole } from "../core/plan.ts";
+import { versionOf } from "../core/postgres/versions.ts";
+import { UserError } from "../core/userError.ts";
+import type { Leader } from "../health/live.ts";
+import { awaitCopiedSlots } from "../nodes/copiedSlots.ts";
+import { Patroni } from "../nodes/patroni.ts";
+import { containerOf } from "../place/cluster.ts";
+import { Connections } from "../place/sql.ts";
+import { pooling } from "../pooling/live.ts";
+import type { Progress } from "../toolchain/run.ts";
+import { refuseAbsent } from "./consumers.ts";
+import { notesOf } from "./entrance.ts";
+import { dropLeftovers, followAll, whyNotEqual } from "./follow.ts";
+import { type Compared, type Moved, prepareMove, settleFollowers } from "./moveWrites.ts";
+import { obstaclesOf } from "./obstacles.ts";
+import { findPairs, linksOf, nameOf, type Pair, Side, toolsFor } from "./sides.ts";
+import { refuseCopying } from "./subscribers.ts";
+
+/** With the leaders of this moment. One run at a time: its locks end with its sessions. */
+export async function withPairs<T>(plan: ClusterPlan, work: (pairs: readonly Pair[]) => Promise<T>): Promise<T> {
+  await using resources = new AsyncDisposableStack();
+  const pairs = await findPairs(plan, resources);
+  const { from, to } = pairs.at(-1)!;
+  for (const side of [from, to]) await side.lock();
+  return await work(pairs);
+}
+
+/** Before they begin: nodes of an earlier attempt may have been a Patroni cluster of the same name. */
+export async function forgetFormer(plan: ClusterPlan): Promise<void> {
+  const scopes = plan.scopes.filter(({ follows }) => follows);
+  const arbiter = containerOf(plan, withRole(plan, "arbiter")[0]!.name);
+  const tls = [`--cacert=${paths.ca}`, `--cert=${paths.certificate}`, `--key=${paths.certificate}`];
+  for (const { name } of scopes) await arbiter.run(["etcdctl", ...tls, "del", "--prefix", `/service/${name}/`]);
+}
+
+/** Whether a move of the writes has not come to its end. Asks only those whom the stack's file gives the clients. */
+export async function wasCutOff(plan: ClusterPlan): Promise<boolean> {
+  for (const scope of plan.scopes.filter(({ follows }) => !follows)) {
+    await using side = await Side.find(plan, scope);
+    if (isEntrance(plan, scope.name)) await side.lock();
+    const { entrance, since } = await notesOf(await side.client());
+    if (entrance === "closed" || since) return true;
+  }
+  return false;
+}
+
+/** Until every database follows, also after a failover, and has a proven backup there. */
+export async function follow(pairs: readonly Pair[], progress: Progress): Promise<void> {
+  await refuseObstacles(pairs);
+  await settleFollowers(pairs);
+  for (const pair of pairs) await followAll(pair, progress);
+  await proveBackups(pairs, progress);
+  await awaitSlotsOnStandbys(pairs, progress);
+}
+
+/** Refuses unless all is the same on both sides. Then `around` is given the pause, to run it. */
+export async function move(
+  pairs: readonly Pair[],
+  allowDataLoss: boolean,
+  around: (pause: () => Promise<Moved>) => Promise<Moved>,
+  progress: Progress,
+): Promise<Moved> {
+  await refuseObstacles(pairs);
+  await refuseCopying(pairs);
+  if (!allowDataLoss) for (const pair of pairs) await refuseAbsent(pair);
+  await settleFollowers(pairs);
+  await proveBackups(pairs, progress);
+  await using resources = new AsyncDisposableStack();
+  const compared: Compared[] = [];
+  for (const pair of pairs) {
+    await dropLeftovers(pair);
+    for (const link of await linksOf(pair)) {
+      const tools = resources.use(await toolsFor(link));
+      const why = await whyNotEqual(link, tools, progress);
+      if (why)
+        throw new UserError(`${nameOf(link)}: ${why}\nTo have it copied, while clients go on: ${copyAgain(pair)}`);
+      compared.push({ ...link, tools });
+    }
+  }
+  const { to } = pairs.at(-1)!;
+  const ask: Leader["ask"] = async (work) => work(await to.client());
+  await pooling.settle!({ plan: to.plan, isEntrance: true, ask } as Leader, async (_, work) => void (await work()));
+  return await around(await prepareMove(pairs, compared, progress));
+}
+
+const copyAgain = ({ to: { plan, node } }: Pair) =>
+  `${run("upgrade")} --stack ${plan.stack} --to ${versionOf(plan.nodes.find(({ name }) => name === node)!)}`;
+
+async function refuseObstacles(pairs: readonly Pair[]): Promise<void> {
+  const obstacles = (await Promise.all(pairs.map(({ from }) => obstaclesOf(from)))).flat();
+  if (obstacles.length > 0) throw new UserError(["In the way of the upgrade:", ...obstacles].join("\n  "));
+}
+
+async function proveBackups(pairs: readonly Pair[], progress: Progress): Promise<void> {
+  for (const { to } of pairs) {
+    const { copied = 0 } = await notesOf(await to.client());
+    await progress.step(`Proving a backup of ${to.scope.nodes.join(", ")}`, (update) =>
+      haveProven(to.plan, to.scope, Number(copied), update),
+    );
+  }
+}
+
+/** Without one, a failover ends the following. */
+export async function awaitSlotsOnStandbys(pairs: readonly Pair[], progress: Progress): Promise<void> {
+  await using connections = new Connections();
+  for (const {
+    from: { plan, scope, node },
+  } of pairs) {
+    const standbys = scope.nodes.filter((each) => each !== node);
+    const lacking = await awaitCopiedSlots(new Patroni(plan, scope), node, standbys, connections, progress.note);
+    if (lacking)
+      progress.note(`There is no copy of slot ${lacking} yet: after a failover, its reader would have to begin anew.`);
+  }
+}
