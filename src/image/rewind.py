@@ -28,6 +28,8 @@ FORCED = "forced_failovers"
 
 
 def main():
+    # Patroni asks for a session that may write, and the new primary's may begin otherwise: by a parameter, or during an upgrade.
+    os.environ["PGOPTIONS"] = f"{os.environ.get('PGOPTIONS', '')} -c default_transaction_read_only=off"
     data = arguments[arguments.index("-D") + 1]
     fork = find_fork()
     if fork is None:
