@@ -147,6 +147,13 @@ begin
   end if;
 end $$;
 
+-- Counts how deep it is within the scripts of extensions: they run on the other side as well, and here as a superuser.
+create function upgrade.note_extension() returns event_trigger language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare depth int := greatest(nullif(current_setting('upgrade.depth', true), '')::int, 0);
+begin
+  perform set_config('upgrade.depth', (depth + case tg_event when 'ddl_command_start' then 1 else -1 end)::text, true);
+end $$;
+
 -- Who runs the statement, and what its meaning depends on: for `send_change`, which comes next and has another role.
 create function upgrade.note_session() returns event_trigger language plpgsql as $$
 begin
@@ -181,7 +188,7 @@ declare
   rights text[];
 begin
   if (tg_event = 'sql_drop') <> (tg_tag ~ '^DROP') or tg_tag ~ 'SUBSCRIPTION$|^REINDEX' then return; end if;
-  if exists (select from pg_event_trigger_ddl_commands() where in_extension) then return; end if;
+  if current_setting('upgrade.depth', true) ~ '^[1-9]' then return; end if;
   -- A client can set what is remembered of its string: that must not be run with rights that it lacks.
   if not pg_has_role(session_user, author, 'set') then perform set_config('upgrade.string', '', true); end if;
   get diagnostics context = pg_context;
@@ -271,6 +278,8 @@ alter function upgrade.inserts owner to postgres_cluster_copy;
 
 -- They fire in the order of their names: before those of others, which may change the schema in turn. Always, since a subscriber of mode
 -- logical changes its schema as a replica.
+create event trigger "0 upgrade: extension begins" on ddl_command_start when tag in ('CREATE EXTENSION', 'ALTER EXTENSION') execute function upgrade.note_extension();
+create event trigger "0 upgrade: extension ends" on ddl_command_end when tag in ('CREATE EXTENSION', 'ALTER EXTENSION') execute function upgrade.note_extension();
 create event trigger "0 upgrade: made, 1" on ddl_command_end execute function upgrade.note_session();
 create event trigger "0 upgrade: made, 2" on ddl_command_end execute function upgrade.send_change();
 create event trigger "0 upgrade: dropped, 1" on sql_drop execute function upgrade.note_session();

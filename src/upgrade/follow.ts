@@ -100,11 +100,11 @@ async function copy(link: Link, tools: Toolbox, progress: Progress): Promise<voi
       Promise.all([
         describe(from, database, snapshot),
         sumUp(tools, "source", snapshot, tables, 1),
-        dump(tools, update, snapshot),
+        dump(link, tools, update, snapshot),
       ]),
     );
     await keeper.ask("select 1;"); // vacuum goes on
-    await progress.step(`Writing ${name}`, (update) => restore(tools, to, database, update));
+    await progress.step(`Writing ${name}`, (update) => restore(link, tools, update));
     using holder = await tools.session("target");
     const [copied, jobs] = await Promise.all([exportSnapshot(holder), jobsOn(tools.container.engine)]);
     const [made, found] = await progress.step(`Comparing ${name}`, (update) =>

@@ -11,7 +11,7 @@ import { busiestStatements, comparePlans } from "./plans.ts";
 import { publish, schema } from "./publish.ts";
 import { addRoles, letIn } from "./shared.ts";
 import { Server, type Side } from "./sides.ts";
-import { carry } from "./unsent.ts";
+import { type Both, carry } from "./unsent.ts";
 
 export interface Rehearsed {
   /** In milliseconds: to copy all, and to bring over in the pause what is not replicated. */
@@ -66,7 +66,7 @@ export async function rehearse(live: Side, image: string, progress: Progress): P
       await tools.define(side, { host: addresses[side], dbname: database, user: copier, sslmode: "disable" });
     try {
       const { copy, pause } = await progress.step(`Rehearsal: copying ${database}`, (update) =>
-        tryCopy(from, to, database, tools, update),
+        tryCopy({ from, to, database }, tools, update),
       );
       found.copy += copy;
       found.pause += pause;
@@ -90,17 +90,18 @@ export async function rehearse(live: Side, image: string, progress: Progress): P
   return found;
 }
 
-async function tryCopy(from: Server, to: Server, database: string, tools: Toolbox, update: (detail: string) => void) {
+async function tryCopy(both: Both, tools: Toolbox, update: (detail: string) => void) {
+  const { from, database } = both;
   const rollbacks =
     "select format('rollback prepared %L', gid) from pg_prepared_xacts where database = current_database()";
   for (const rollback of await from.values(rollbacks, database)) await from.rows(rollback, database);
   await publish({ client: await from.client(database), watcher: await from.client(), node: "rehearsal", say: update });
   const start = performance.now();
-  await dump(tools, update);
-  await restore(tools, to, database, update);
+  await dump(both, tools, update);
+  await restore(both, tools, update);
   await analyze(tools, "target");
   const copy = performance.now() - start;
-  const again = await carry({ from, to, database }, tools);
+  const again = await carry(both, tools);
   const paused = performance.now();
   await again();
   return { copy, pause: performance.now() - paused };

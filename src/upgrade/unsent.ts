@@ -5,7 +5,7 @@ import { schema } from "./publish.ts";
 import type { Server } from "./sides.ts";
 
 /** A database on two servers. */
-interface Link {
+export interface Both {
   readonly from: Server;
   readonly to: Server;
   readonly database: string;
@@ -15,18 +15,18 @@ interface Link {
  * Brings over what PostgreSQL does not replicate: sequences, large objects, unlogged tables, what extensions were told. Returns what does it
  * again when nobody writes, and is faster then; that also brings the jobs of pg_cron.
  */
-export async function carry(link: Link, tools: Toolbox): Promise<() => Promise<void>> {
+export async function carry(link: Both, tools: Toolbox): Promise<() => Promise<void>> {
   const objects = await equalObjects(link);
   const all = async (withJobs: boolean) => {
     await carrySequences(link);
     await carryObjects(link, objects);
-    await carryTables(link, tools, withJobs);
+    await carryTables(link, tools, unsent, withJobs);
   };
   await all(false);
   return () => all(true);
 }
 
-async function carrySequences({ from, to, database }: Link): Promise<void> {
+async function carrySequences({ from, to, database }: Both): Promise<void> {
   const [all] = await from.values(`select coalesce(json_agg(s), '[]')::text from ${schema}.sequences() s`, database);
   await to.rows(
     `select count(setval(to_regclass(name), value, is_used)) from (
@@ -43,16 +43,22 @@ interface Table {
   readonly columns: readonly string[];
 }
 
-/** The log of pg_cron stays as it was copied: it may be long. */
-const unsentTables = `select relation::text as name, condition,
-    array(select quote_ident(attname) from pg_attribute where attrelid = relation and attnum > 0 and not attisdropped and attgenerated = '') as columns
-  from (select relation, '' as condition from ${schema}.tables where not is_sent
-        union all select c.oid, condition from pg_extension, unnest(extconfig, extcondition) marked(id, condition)
-          join pg_class c on c.oid = id where relkind = 'r' and c.oid::regclass::text <> 'cron.job_run_details') unsent`;
+/** What extensions were told. The log of pg_cron stays as it was copied: it may be long. */
+export const configured = `select c.oid::regclass as relation, condition from pg_extension, unnest(extconfig, extcondition) marked(id, condition)
+  join pg_class c on c.oid = id where relkind = 'r' and c.oid::regclass::text <> 'cron.job_run_details'`;
 
-/** Another version of an extension may have other columns. */
-async function carryTables({ from, to, database }: Link, tools: Toolbox, withJobs: boolean): Promise<void> {
-  const [ours, theirs] = await Promise.all([from, to].map((side) => side.rows<Table>(unsentTables, database)));
+const unsent = `${configured} union all select relation, '' from ${schema}.tables where not is_sent`;
+
+/** `which`: a query for them. Another version of an extension may have other columns. */
+export async function carryTables(
+  { from, to, database }: Both,
+  tools: Toolbox,
+  which: string,
+  withJobs = false,
+): Promise<void> {
+  const query = `select relation::text as name, condition, array(select quote_ident(attname) from pg_attribute
+    where attrelid = relation and attnum > 0 and not attisdropped and attgenerated = '') as columns from (${which}) tables`;
+  const [ours, theirs] = await Promise.all([from, to].map((side) => side.rows<Table>(query, database)));
   const known = new Map(theirs!.map(({ name, columns }) => [name, columns]));
   const tables = ours!.filter(({ name }) => withJobs || name !== jobs);
   if (tables.length === 0) return;
@@ -98,7 +104,7 @@ const largeObjects = (withContent: boolean) => `select m.oid, concat_ws(' ', m.x
 
 type LargeObject = { readonly oid: number; readonly version: string; readonly content?: string };
 
-async function equalObjects({ from, to, database }: Link): Promise<Objects> {
+async function equalObjects({ from, to, database }: Both): Promise<Objects> {
   const [ours, theirs] = await Promise.all(
     [from, to].map((side) => side.rows<LargeObject>(largeObjects(true), database)),
   );
@@ -109,7 +115,7 @@ async function equalObjects({ from, to, database }: Link): Promise<Objects> {
 /** Pages that are read at a time, of 2 kB each. */
 const piece = 2048;
 
-async function carryObjects({ from, to, database }: Link, there: Objects): Promise<void> {
+async function carryObjects({ from, to, database }: Both, there: Objects): Promise<void> {
   const found = await from.rows<LargeObject>(largeObjects(false), database);
   const present = new Map(found.map(({ oid, version }) => [oid, version]));
   const outdated = [...there].filter(([oid, version]) => !version || present.get(oid) !== version).map(([oid]) => oid);

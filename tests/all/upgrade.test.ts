@@ -31,7 +31,7 @@ beforeAll(async () => {
     pooling: { port: await freePorts() },
     databases: [{ name: "app", extensions: ["pg_cron"] }],
     roles: [{ name: "clerk", access: "write" }],
-    slots: [{ name: "reader", plugin: "wal2json" }],
+    slots: [{ name: "reader", plugin: "test_decoding" }],
   });
   checkOut(cluster, "d2f9de3");
   await cluster.up();
@@ -97,7 +97,6 @@ test("nodes with 18 follow, also through a failover on either side", async () =>
     "-F1",
     "-s1",
     "-f/tmp/read",
-    "-oformat-version=2",
   ]);
   await failOver("followers");
   await failOver("clients");
@@ -123,7 +122,7 @@ test.each([
     const written = (await psql(cluster, `select number from ${table}`)).split("\n");
     const missed = async () => {
       const read = new Set(
-        (await consumer!.run(["grep", "-oP", `"${table}".*"value":\\K\\d+`, "/tmp/read"])).split("\n"),
+        (await consumer!.run(["grep", "-oP", `${table}: INSERT: .*:\\K\\d+`, "/tmp/read"])).split("\n"),
       );
       return written.filter((number) => !read.has(number));
     };

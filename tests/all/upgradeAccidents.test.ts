@@ -98,10 +98,15 @@ test("what an application runs gets no more rights there than it has", async () 
        reset role; reset session authorization; alter role app superuser; exception when others then null; end $$;
      create table bait as select 1 as id; alter table bait add check (grab(id) = 1), add other float default random() * grab(0); insert into bait values (2)`,
   );
-  const asked = "select rolsuper, (select count(*)::int from bait) from pg_roles where rolname = 'app'";
+  // Its script runs as a superuser.
+  await query(pooled, "create extension hstore");
+  const asked =
+    "select (select extowner::regrole::text from pg_extension where extname = 'hstore') as owner, rolsuper, (select count(*)::int from bait) from pg_roles where rolname = 'app'";
   const follower = await leaderOf(cluster, "followers");
-  await expect.poll(() => cluster.sql(follower, asked, "app"), patiently).toEqual([{ rolsuper: false, count: 2 }]);
-  expect(await psql(cluster, asked)).toBe("f|2");
+  await expect
+    .poll(() => cluster.sql(follower, asked, "app"), patiently)
+    .toEqual([{ owner: "app", rolsuper: false, count: 2 }]);
+  expect(await psql(cluster, asked)).toBe("app|f|2");
 });
 
 /** Runs `--finish`, and has something happen while nobody can write: a lock keeps the other side from being opened. */

@@ -41,3 +41,18 @@ select setval('invoice', 1000 * :n, false);
 insert into file values (:n, lo_from_bytea(0, 'new'));
 select lo_put(content, :n, 'X') from file where id = 0;
 with gone as (delete from file where id = -1 returning content) select lo_unlink(content) from gone;
+
+-- Tables that lose what identifies their rows, or never had it.
+create schema odd:n create table parent (id int primary key deferrable) create table lost (id int primary key, n int not null);
+set search_path = odd:n;
+create table child (n int) inherits (parent);
+insert into child values (1, 1);
+alter table parent add place serial;
+update parent set id = id + 1;
+insert into lost values (1, 1);
+alter table lost drop constraint lost_pkey;
+update lost set n = 2;
+create unique index only_one on lost (n);
+alter table lost replica identity using index only_one;
+drop index concurrently only_one;
+update lost set n = 3;
