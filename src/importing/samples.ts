@@ -39,7 +39,7 @@ const query = `with users as (${users}),
   tables as (select c.oid, format('%I.%I', nspname, relname) as name, relkind,
       string_agg(quote_ident(attname), ', ' order by attnum) as columns, string_agg(format('(r).%I', attname), ', ' order by attnum) as fields
     from pg_class c join pg_namespace n on n.oid = relnamespace join pg_attribute on attrelid = c.oid and attnum > 0 and not attisdropped and attgenerated = ''
-    where c.oid in (${relations}) and relkind in ('r', 'm') and nspname !~ '^pg_' and nspname <> 'information_schema' group by c.oid, nspname)
+    where c.oid in (${relations}) and relkind in ('r', 'm') and nspname !~ '^pg_' and nspname <> 'information_schema' group by c.oid, nspname, relname, relkind)
   select (select coalesce(json_agg(tables), '[]') from tables where relkind = 'r') as tables,
     (select coalesce(json_agg(name order by oid), '[]') from tables where relkind = 'm') as views,
     (select coalesce(json_agg(distinct entry), '[]') from users where entry is not null) as indexes,
