@@ -98,13 +98,20 @@ interface MovedSequence {
   readonly to: string;
 }
 
-/** Those that were used, with their last values, for `setSequences`. Extensions have their own everywhere. */
+/**
+ * Those that were used, with their last values, for `setSequences`. One that was set to begin elsewhere, as `restart` does, has no last
+ * value in `pg_sequences`: it counts as the one before. Extensions have their own everywhere.
+ */
 export const usedSequences = (publisher: Server): Promise<string> =>
   ask(
     publisher,
-    `select coalesce(jsonb_agg(jsonb_build_array(format('%I.%I', schemaname, sequencename), last_value::text)), '[]')::text
-  from pg_sequences where last_value is not null and schemaname <> 'postgres_cluster' and not exists (select from pg_depend
-    where classid = 'pg_class'::regclass and objid = format('%I.%I', schemaname, sequencename)::regclass and deptype = 'e');`,
+    `select coalesce(jsonb_agg(jsonb_build_array(name, value::text)), '[]')::text
+  from pg_sequences, format('%I.%I', schemaname, sequencename) name, lateral (select coalesce(last_value,
+      case when schemaname !~ '^pg_' and has_schema_privilege(schemaname, 'usage') and has_sequence_privilege(name, 'select') then
+        nullif(substring(query_to_xml('select last_value from ' || name, false, true, '')::text from '<last_value>(-?[0-9]+)')::numeric, start_value)
+          - increment_by end) offset 0) last(value)
+  where value between min_value and max_value and schemaname <> 'postgres_cluster' and not exists (select from pg_depend
+    where classid = 'pg_class'::regclass and objid = name::regclass and deptype = 'e');`,
   );
 
 /**
