@@ -128,10 +128,11 @@ function whatNext(stack: string): string {
 
 /** Clients write to the nodes with the other version from then on, and those of before follow. */
 async function moveWrites({ stack, back = false, allowDataLoss = false }: UpgradeOptions): Promise<number> {
-  const { plan, present, other } = read(stack);
+  const { plan, text, present, other } = read(stack);
   const progress = createProgress();
   // Otherwise this was done, and may have been cut off before its end.
   if (back === other! < present) {
+    specOf(stack, withVersion(stack, text, other!)); // it has each setting
     // Ctrl-C must not leave clients waiting: once the pause has begun, this goes on to its end.
     const [moved] = await Promise.allSettled([
       withPairs(plan, (pairs) => move(pairs, allowDataLoss, interruptibly, progress)),

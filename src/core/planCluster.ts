@@ -6,7 +6,7 @@ import { isSpread, reach } from "./addresses.ts";
 import type { At } from "./capability.ts";
 import { planArbiters, planNode, planProxies } from "./containers.ts";
 import { type ClusterPlan, type ContainerPlan, isEntrance, type NodePlan, planOf, scopeOf } from "./plan.ts";
-import { versionOf, versionOfNode } from "./postgres/versions.ts";
+import { findParameter, versionOf, versionOfNode } from "./postgres/versions.ts";
 import { renderSettings } from "./settings.ts";
 import { type ClusterSpec, type NodeSpec, ownNodes, taskOf } from "./spec.ts";
 
@@ -27,7 +27,10 @@ export function planCluster(spec: ClusterSpec): ClusterPlan {
     const stanza = stanzaOf(spec, name);
     const own = nodes.filter(({ scope }) => scope === name).map((node) => node.name);
     const follows = followedBy(spec, name);
-    const settings = renderSettings(settingsOf(spec, name), stanza);
+    const settings = renderSettings(
+      withOrigins(settingsOf(spec, name), nodes.find(({ scope }) => scope === name)!),
+      stanza,
+    );
     return { name, nodes: own, stanza, settings, ...(follows && { follows }) };
   });
   const files = filesOfNodes(spec, nodes, arbiters, listeners, at);
@@ -104,6 +107,14 @@ function filesOfNodes(
 function settingsOf(spec: ClusterSpec, scope: string): ClusterSpec {
   const hasStandbys = spec.nodes.some(({ follows }) => follows === scope);
   return hasStandbys ? { ...spec, mode: "quorum", synchronous: { number: 1, dataDurability: "preferred" } } : spec;
+}
+
+/** Since version 18, subscriptions have a second limit, which a stack file that has to suit 17 as well can't raise. */
+function withOrigins(spec: ClusterSpec, node: NodePlan): ClusterSpec {
+  const limit = findParameter(node, "max_active_replication_origins");
+  const workers = spec.parameters.max_logical_replication_workers ?? "0";
+  if (!limit || Number(workers) <= Number(limit.boot)) return spec;
+  return { ...spec, parameters: { [limit.name]: workers, ...spec.parameters } };
 }
 
 /** The proxy's first port inside the network for a subscriber. */

@@ -67,7 +67,7 @@ async function lookAt(plan: ClusterPlan, scope: ScopePlan, servers: Evidence["se
   const version = versionOf(plan.nodes.find(({ name }) => name === follows)!);
   const remedy = `unless that runs right now, this compares both versions, and copies what differs: \`${command(plan)} --to ${version}\``;
   const lag = `select (pg_current_wal_lsn() - write_lsn)::float8 from pg_replication_slots join pg_stat_replication on pid = active_pid where slot_name = $1`;
-  const found = (await from.databases()).map(async (database): Promise<Finding> => {
+  const judge = async (database: string): Promise<Finding> => {
     const [behind] = await from.values<number | null>(lag, "postgres", [slotFor(database)]);
     const first = `select format('at %s, this did not arrive: %s', at::timestamptz(0), what) from ${schema}.failures order by at limit 1`;
     const [failure] = (await isSubscribed(to, database)) ? await to.values(first, database) : [];
@@ -75,8 +75,10 @@ async function lookAt(plan: ClusterPlan, scope: ScopePlan, servers: Evidence["se
     const state = `${database} ${isRead ? "follows" : "does not follow"} with PostgreSQL ${version}`;
     if (isRead && !failure) return pass("upgrade", `${state}, ${formatBytes(Math.max(behind, 0))} behind`, follows);
     return { ...pass("upgrade", [state, failure ?? []].flat().join("; "), follows), remedy };
-  });
-  return Promise.all(found);
+  };
+  const found: Finding[] = [];
+  for (const database of await from.databases()) found.push(await judge(database));
+  return found;
 }
 
 /** Nodes that follow are closed; and without such nodes, nothing of an upgrade is left, also in a cluster that was restored from that time. */

@@ -5,7 +5,7 @@ import { type ClusterPlan, isEntrance, withRole } from "../core/plan.ts";
 import { versionOf } from "../core/postgres/versions.ts";
 import { UserError } from "../core/userError.ts";
 import type { Leader } from "../health/live.ts";
-import { awaitCopiedSlots } from "../nodes/copiedSlots.ts";
+import { awaitCopies } from "../nodes/copiedSlots.ts";
 import { Patroni } from "../nodes/patroni.ts";
 import { containerOf } from "../place/cluster.ts";
 import { Connections } from "../place/sql.ts";
@@ -16,7 +16,7 @@ import { notesOf } from "./entrance.ts";
 import { dropLeftovers, followAll, whyNotEqual } from "./follow.ts";
 import { type Compared, type Moved, prepareMove, settleFollowers } from "./moveWrites.ts";
 import { obstaclesOf } from "./obstacles.ts";
-import { findPairs, linksOf, nameOf, type Pair, Side, toolsFor } from "./sides.ts";
+import { findPairs, linksOf, nameOf, type Pair, Side, slotFor, toolsFor } from "./sides.ts";
 import { refuseCopying } from "./subscribers.ts";
 
 /** With the leaders of this moment. One run at a time: its locks end with its sessions. */
@@ -106,12 +106,16 @@ async function proveBackups(pairs: readonly Pair[], progress: Progress): Promise
 /** Without one, a failover ends the following. */
 export async function awaitSlotsOnStandbys(pairs: readonly Pair[], progress: Progress): Promise<void> {
   await using connections = new Connections();
-  for (const {
-    from: { plan, scope, node },
-  } of pairs) {
+  for (const { from } of pairs) {
+    const { plan, scope, node } = from;
     const standbys = scope.nodes.filter((each) => each !== node);
-    const lacking = await awaitCopiedSlots(new Patroni(plan, scope), node, standbys, connections, progress.note);
+    const slots = (await from.databases()).map(slotFor);
+    // Otherwise readers get no further than a standby can copy.
+    const help = async () => void (await from.rows("select pg_log_standby_snapshot()"));
+    const lacking = await progress.step(`Waiting for copies of the slots of ${node}`, () =>
+      awaitCopies(slots, new Patroni(plan, scope), standbys, connections, 90_000, help),
+    );
     if (lacking)
-      progress.note(`There is no copy of slot ${lacking} yet: after a failover, its reader would have to begin anew.`);
+      progress.note(`There is no copy of slot ${lacking} yet: after a failover, its database would be copied anew.`);
   }
 }

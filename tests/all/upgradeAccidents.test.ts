@@ -75,7 +75,10 @@ test("killed while it copies, it can be given up, and begun anew", async () => {
 test("a row that is lost there is found while its table is busy, and so is what no trigger has told of", async () => {
   const client = new pg.Client({ connectionString: pooled });
   await client.connect();
-  const busy = setInterval(() => client.query("update item set count = count + 1 where id = 1"), 20);
+  let goesOn = true;
+  const busy = (async () => {
+    while (goesOn) await client.query("update item set count = count + 1 where id = 1");
+  })();
   try {
     await cluster.sql(await leaderOf(cluster, "followers"), "delete from item where id = 777", "app");
     expect(await refusalOf(cluster, "upgrade", "--finish")).toContain("rows differ in public.item");
@@ -84,8 +87,8 @@ test("a row that is lost there is found while its table is busy, and so is what 
     expect((await cluster.run("upgrade", "--to", "18")).stderr).toContain("app is copied anew");
     expect((await cluster.run("upgrade", "--to", "18")).stderr).not.toContain("copied anew");
   } finally {
-    clearInterval(busy);
-    await client.query("select");
+    goesOn = false;
+    await busy;
     await client.end();
   }
 });

@@ -69,3 +69,15 @@ describe.each(["async", "quorum", "pair", "three-hosts", "logical"])("the exampl
     expect(stanzasOf(withVersion(stack, stepsFrom(text, 18).done, 17))).toEqual(stanzasOf(text));
   });
 });
+
+test("nodes with 18 can follow as many databases as they have workers", () => {
+  const text = `config:
+  postgres-cluster:mode: async
+  postgres-cluster:nodes: [{ name: pg-1 }]
+  postgres-cluster:parameters: { max_logical_replication_workers: 12 }`;
+  const { scopes } = planCluster(specOf("many", withOthers("many", text, 18, [])));
+  expect(scopes.map(({ settings }) => /max_active_replication_origins: \W?(\d+)/.exec(settings)?.[1])).toEqual([
+    undefined,
+    "12",
+  ]);
+});
