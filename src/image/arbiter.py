@@ -9,6 +9,7 @@ leader at once, by its own rules. A frozen or disconnected leader keeps its lock
 """
 
 import contextlib
+import ctypes
 import fcntl
 import os
 import shutil
@@ -35,6 +36,7 @@ ADDRESS = "/var/lib/etcd/address"  # with which its data was made
 ETCD = "https://localhost:2379"
 NAMESPACE = "/service/"
 LOOK_EVERY = 0.1  # seconds
+PR_SET_TIMERSLACK = 29
 
 
 def ask(path, body):
@@ -120,7 +122,10 @@ def start_etcd():
     if declared["name"] != "arbiter":
         more = settle(declared, certificate.to_ask())
     write_text("/tmp/etcd.yml", yaml.safe_dump({**declared, **more}))
-    return subprocess.Popen(["etcd", "--config-file", "/tmp/etcd.yml"])
+    # With a few requests a second, several threads mostly wake each other. And after each of its timers, Go looks every 20 µs whether
+    # there is more to do: a millisecond will do.
+    ctypes.CDLL(None).prctl(PR_SET_TIMERSLACK, ctypes.c_ulong(1_000_000))
+    return subprocess.Popen(["etcd", "--config-file", "/tmp/etcd.yml"], env={**os.environ, "GOMAXPROCS": "1"})
 
 
 def set_aside_damaged(answered):

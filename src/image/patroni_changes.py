@@ -32,7 +32,7 @@ from patroni.utils import polling_loop
 from promotion import FreeTimeline, end_sooner
 from replacing import expect, replace, wrap
 from rewind import FormerLead, note_forced_failover
-from role import PLAIN_SESSION, ask_role, tell_role
+from role import PLAIN_SESSION, Role, ask_role, tell_role
 from roll_call import RollCall, declared
 from tablespaces import with_folders
 from urllib3 import Timeout
@@ -139,18 +139,28 @@ def send_at_once(set_options, self, connection, options):
     connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 
 
-def drop_former_slots(sync, self, cluster, tags):
+def drop_former_slots():
     """What subscribers read from stays on a primary that becomes a standby, and then keeps it from getting the present state
     of any such slot (patroni#3493)."""
-    # A primary that restarts is a standby for a moment, too, but nobody else leads.
-    leader = cluster.leader and cluster.leader.name
-    if leader and leader != self._postgresql.name and self._postgresql.state == "running":
-        try:
-            self._query("""select pg_drop_replication_slot(slot_name) from pg_replication_slots
-                where pg_is_in_recovery() and slot_type = 'logical' and failover and not synced and not active""")
-        except Exception as error:  # it may be about to stop; this is run every second
-            logging.getLogger(__name__).info("former slots: %s", error)
-    return sync(self, cluster, tags)
+    drop = """select case when not active then pg_drop_replication_slot(slot_name) end from pg_replication_slots
+        where pg_is_in_recovery() and slot_type = 'logical' and failover and not synced"""
+    clean = (
+        None  # the process of a server that has none: only a primary gets any, and becomes a standby only by a restart
+    )
+
+    def drop_and_sync(sync, self, cluster, tags):
+        nonlocal clean
+        # A primary that restarts is a standby for a moment, too, but nobody else leads.
+        server, leader = self._postgresql, cluster.leader and cluster.leader.name
+        process = server._postmaster_proc
+        if leader and leader != server.name and server.state == "running" and process is not clean:
+            try:
+                clean = None if self._query(drop) else process
+            except Exception as error:  # it may be about to stop; this is run every second
+                logging.getLogger(__name__).info("former slots: %s", error)
+        return sync(self, cluster, tags)
+
+    return drop_and_sync
 
 
 def forget_removed_nodes(patroni):
@@ -178,6 +188,8 @@ def look_again_for_lost_rows():
         nonlocal next_look
         server, leader = self.state_handler, self.cluster.leader
         stands_still = leader and leader.name != server.name and server.replication_state() != "streaming"
+        # Without a file of passwords, Patroni compares False with None, and reads all settings each second: needless while it streams.
+        server.config._passfile_mtime = False if leader and not stands_still else None
         if not stands_still:
             next_look = None
         elif next_look is None:
@@ -250,7 +262,7 @@ def apply(start_server):
     wrap(PatroniRequest, "request", ask_quickly)
     replace(RestApiServer, "get_request", with_present_certificate)
     wrap(ConfigHandler, "write_postgresql_conf", hold_subscribers_back)
-    wrap(SlotsHandler, "sync_replication_slots", drop_former_slots)
+    wrap(SlotsHandler, "sync_replication_slots", drop_former_slots())
     wrap(psycopg, "connect", in_plain_session)
     replace(Rewind, "can_rewind", property(can_rewind))
     # A server would wait for each file; handover.py marks them later.
@@ -282,7 +294,9 @@ def run_with_changes(run, patroni):
     forget_removed_nodes(patroni)
     succession.start(patroni)
     Measures(patroni).apply()
-    threading.Thread(target=tell_role, args=(patroni,), daemon=True).start()
+    role = Role(patroni)
+    role.start()
+    threading.Thread(target=tell_role, args=(role,), daemon=True).start()
     run(patroni)
 
 
@@ -294,4 +308,6 @@ def expect_what_is_used(patroni):
     server = patroni.postgresql
     expect(server, "_cached_replica_timeline", "replication_state", "last_operation", "get_primary_timeline")
     expect(server.config, "_postgresql_conf_mtime", "_server_parameters", "primary_conninfo_params", "format_dsn")
+    expect(server, "_postmaster_proc")
+    expect(server.config, "_passfile_mtime")
     expect(server.slots_handler, "_postgresql", "_query")

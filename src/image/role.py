@@ -4,10 +4,12 @@ import contextlib
 import socket
 import threading
 import time
+from collections.abc import Callable
 from typing import Any
 from urllib.parse import urlparse
 
 import psycopg2
+from replacing import wrap
 
 # A cluster's, a database's or a role's defaults may be such that Patroni could not ask its own server anything: on a
 # standby, PostgreSQL takes no query under `serializable`.
@@ -81,7 +83,11 @@ ENTRANCE = """select split_part(config, '=', 2) from pg_db_role_setting join pg_
 class Role:
     """What this node is, looked at again and again. So everybody who asks is answered at once, also while the server is not."""
 
-    asked_every = 0.25  # seconds
+    # Seconds between two looks, while nothing suggests another role, and otherwise.
+    asked_every = {"primary": 0.25, "standby": 1}
+    soon = 0.04
+    # A server that takes this long to answer has no role.
+    patience = 0.75
 
     def __init__(self, patroni) -> None:
         self.patroni = patroni
@@ -90,24 +96,42 @@ class Role:
         self.follows = False
         self.is_entrance = True
         self.seen, self.seen_at = "", 0.0
+        self.changed = threading.Event()
+
+    def start(self) -> None:
+        wrap(self.patroni.ha, "set_is_leader", self.set_and_wake)
+        wrap(self.patroni.postgresql, "set_state", self.set_and_wake)
+        threading.Thread(target=self.watch, daemon=True).start()
+
+    def set_and_wake(self, set_to: Callable[[Any], None], value: Any) -> None:
+        before = self.expected()
+        set_to(value)
+        if self.expected() != before:
+            self.changed.set()
 
     def watch(self) -> None:
         while True:
-            if not self.is_settled():
-                try:
-                    self.seen = self.look() if self.serves() else ""
-                except psycopg2.Error:
-                    self.server, self.seen = None, ""
-                self.seen_at = time.monotonic()
-            time.sleep(0.05)
+            self.changed.clear()
+            try:
+                self.seen = self.look() if self.serves() else ""
+            except psycopg2.Error:
+                self.server, self.seen = None, ""
+            self.seen_at = time.monotonic()
+            self.changed.wait(self.pause())
 
     def serves(self) -> bool:
         return self.patroni.postgresql.state == "running" or still_leads.is_set()
 
-    def is_settled(self) -> bool:
-        """Whether nothing suggests that it has another role by now. To ask the server costs more than all else that an idle node does."""
-        expected = "primary" if self.patroni.ha.is_leader() else "standby"
-        return self.serves() and self.seen == expected and time.monotonic() - self.seen_at < self.asked_every
+    def expected(self) -> str | None:
+        """By what Patroni knows. None while the server starts or stops."""
+        if self.patroni.postgresql.state != "running":
+            return None
+        return "primary" if self.patroni.ha.is_leader() else "standby"
+
+    def pause(self) -> float:
+        """When the writes of an upgrade move to this leader, clients wait until it has seen that."""
+        awaits_writes = self.seen == "primary" and not self.is_entrance
+        return self.asked_every[self.seen] if self.seen == self.expected() and not awaits_writes else self.soon
 
     def look(self) -> str:
         """A server that starts may have rows that no other node has any more: it counts as a standby once it has followed the
@@ -115,8 +139,10 @@ class Role:
         if self.server is None:
             self.server = connect_here(application_name="role")
             self.follows = False
+            # To plan it takes longer than to run it.
+            self.server.cursor().execute(f"prepare look as select pg_is_in_recovery(), ({ENTRANCE})")
         with self.server.cursor() as cursor:
-            cursor.execute(f"select pg_is_in_recovery(), ({ENTRANCE})")
+            cursor.execute("execute look")
             ((in_recovery, entrance),) = cursor.fetchall()
             self.is_entrance = entrance == "open" or not (entrance or self.patroni.config.get("follows"))
             if not self.follows:
@@ -127,31 +153,30 @@ class Role:
         return "primary" if self.lead.is_certain(self.server) else ""
 
     def now(self) -> str:
-        if time.monotonic() - self.seen_at >= 1:
+        if time.monotonic() - self.seen_at >= self.asked_every.get(self.seen, 0) + self.patience:
             return ""
         return self.seen if self.is_entrance or not self.seen else "follower"
 
 
-def ask_role(api_url: str, timeout: float) -> list[str]:
-    """What the node with this Patroni says: its role and its name, or nothing. Raises OSError."""
+def ask_role(api_url: str, timeout: float, address: str | None = None) -> list[str]:
+    """What the node with this Patroni says: its role and its name, or nothing. With its `address`, no name is looked up. Raises
+    OSError."""
     at = urlparse(api_url)
-    with socket.create_connection((at.hostname, (at.port or 0) + 1), timeout=timeout) as connection:
+    with socket.create_connection((address or at.hostname, (at.port or 0) + 1), timeout=timeout) as connection:
         return connection.recv(100).decode().split()
 
 
-def tell_role(patroni) -> None:
+def tell_role(role: Role) -> None:
     """Tells the proxy which node this is, and whether it is `primary` or `standby`, for a fraction of what Patroni's REST API
     costs.
 
     So it can ask ten times a second. The port is open within the cluster's network only, and tells nothing else. To other nodes,
     any answer is a sign of life (see `succession`).
     """
-    role = Role(patroni)
-    threading.Thread(target=role.watch, daemon=True).start()
     port = socket.create_server(("", 8009), backlog=64)
     while True:
         caller, _ = port.accept()
         # It may have hung up.
         with caller, contextlib.suppress(OSError):
             if said := role.now():
-                caller.sendall(f"{said} {patroni.postgresql.name}".encode())
+                caller.sendall(f"{said} {role.patroni.postgresql.name}".encode())

@@ -7,10 +7,12 @@ that a node is dead, and nothing of one that is frozen or cut off. Here every st
 
 import json
 import logging
+import socket
 import threading
 import time
 from collections.abc import Callable
 from typing import Any
+from urllib.parse import urlparse
 
 import succession_rule as rule
 from leader_keys import Keys, LeaderKeys, encode, hosts_in, write_sync
@@ -23,6 +25,7 @@ from role import ask_role
 from upstream import Upstream
 
 LISTEN_EVERY = 0.25  # seconds
+AT_ONCE = 0.02
 DECIDE_EVERY = 0.05  # for as long as an election should take
 SOON = 5
 # The others have to leave on their own. Without them, the next leader would have fewer standbys.
@@ -37,6 +40,7 @@ class Pulse:
     def __init__(self, silence: float) -> None:
         self.silence = silence
         self.url = ""
+        self.address: str | None = None  # at which it has answered
         self.asked = 0.0
         # Not the time since the last answer: a node that stood still itself would take all others for silent.
         self.unanswered = 0
@@ -44,22 +48,32 @@ class Pulse:
     def listen(self, name: str, url: str) -> None:
         now = time.monotonic()
         if url != self.url:
-            self.url, self.unanswered = url, 0
+            self.url, self.address, self.unanswered = url, None, 0
         elif now - self.asked < LISTEN_EVERY:
             return
         self.asked = now
+        if not self.unanswered and self.answers_at_once(name):
+            return
         self.unanswered += 1
         # Answers may be late on a busy machine, so each question waits on its own.
         threading.Thread(target=self.ask, args=(name, url), daemon=True).start()
 
+    def answers_at_once(self, name: str) -> bool:
+        """As nearly always. A thread, and to look its name up, cost more than the question."""
+        try:
+            return self.address is not None and ask_role(self.url, AT_ONCE, self.address)[1:] == [name]
+        except OSError:
+            return False
+
     def ask(self, name: str, url: str) -> None:
         try:
-            said = ask_role(url, self.silence)  # it may as well hang up without a word
+            address = socket.gethostbyname(urlparse(url).hostname or "")
+            said = ask_role(url, self.silence, address)  # it may as well hang up without a word
         except OSError:
             return
         is_another = len(said) > 1 and said[1] != name  # which has its address now
         if url == self.url and not is_another:
-            self.unanswered = 0
+            self.address, self.unanswered = address, 0
 
     def is_silent(self) -> bool:
         return self.unanswered * LISTEN_EVERY > self.silence

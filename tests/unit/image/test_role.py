@@ -67,16 +67,25 @@ class Answer(unittest.TestCase):
             told.seen, told.seen_at = told.look(), role.time.monotonic()
             self.assertEqual(told.now(), said, (follows, entrance))
 
-    def test_the_server_is_asked_again_once_it_may_have_another_role(self) -> None:
+    def test_the_server_is_asked_again_soon_while_it_may_get_another_role_or_the_writes(self) -> None:
+        patroni = mock.MagicMock()
+        told = role.Role(patroni)
+        for patroni.postgresql.state, patroni.ha.is_leader.return_value, told.seen, told.is_entrance, pause in (
+            ("running", False, "standby", True, 1),
+            ("running", False, "standby", False, 1),
+            ("running", True, "primary", True, 0.25),
+            ("running", True, "primary", False, 0.04),
+            ("running", True, "standby", True, 0.04),
+            ("running", False, "primary", True, 0.04),
+            ("stopping", True, "primary", True, 0.04),
+            ("stopped", False, "", True, 0.04),
+        ):
+            self.assertEqual(told.pause(), pause)
+
+    def test_to_get_the_lead_ends_the_pause_and_to_renew_it_does_not(self) -> None:
         patroni = mock.MagicMock()
         patroni.postgresql.state = "running"
         told = role.Role(patroni)
-        told.seen, told.seen_at = "standby", 100
-        with mock.patch.object(role.time, "monotonic") as now:
-            for now.return_value, leads, is_settled in (
-                (100.2, False, True),
-                (100.2, True, False),
-                (100.3, False, False),
-            ):
-                patroni.ha.is_leader.return_value = leads
-                self.assertEqual(told.is_settled(), is_settled)
+        for patroni.ha.is_leader.return_value, wakes in ((True, False), (False, True)):
+            told.set_and_wake(lambda leads: patroni.ha.is_leader.configure_mock(return_value=leads), True)
+            self.assertEqual(told.changed.is_set(), wakes)

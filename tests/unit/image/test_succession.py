@@ -170,11 +170,22 @@ class Listening(unittest.TestCase):
         pulse.url = "https://a:8008/patroni"
         for said, unanswered in ((b"", 0), (b"primary a", 0), (b"standby b", 5)):
             pulse.unanswered = 5
-            with mock.patch("socket.create_connection") as connect:
+            with mock.patch("socket.create_connection") as connect, mock.patch("socket.gethostbyname", str.upper):
                 connect.return_value.__enter__.return_value.recv.return_value = said
                 pulse.ask("a", pulse.url)
-            connect.assert_called_once_with(("a", 8009), timeout=2)
+            connect.assert_called_once_with(("A", 8009), timeout=2)
             self.assertEqual(pulse.unanswered, unanswered, said)
+
+    def test_only_its_own_prompt_answer_spares_the_patient_question(self) -> None:
+        for said, unanswered in ((["primary", "a"], 0), ([], 1), (["standby", "b"], 1), (TimeoutError(), 1)):
+            pulse = succession.Pulse(2)
+            pulse.url, pulse.address = "https://a:8008/patroni", "A"
+            with (
+                mock.patch.object(succession, "ask_role", side_effect=[said]),
+                mock.patch.object(succession.threading, "Thread") as thread,
+            ):
+                pulse.listen("a", pulse.url)
+            self.assertEqual((pulse.unanswered, thread.call_count), (unanswered, unanswered), said)
 
 
 class Taking(unittest.TestCase):
