@@ -26,6 +26,8 @@ export interface Entrance {
   /** What `sessions.lua` is told, and further lines. */
   readonly scripts: string;
   readonly rules: (role: Listener["role"]) => string;
+  /** Whether those who wait ask the nodes themselves, so that standbys need not be asked all the time whether they lead. */
+  readonly seeksPrimary?: true;
 }
 
 /** In seconds: a peer that has vanished without a word is noticed after a minute. PostgreSQL itself only sees the proxy. */
@@ -37,7 +39,8 @@ const forClients: Entrance = {
   accept: "2s",
   scripts: "",
   // Of standbys, any may have the query that somebody wants to cancel: that, too, is the script's matter.
-  rules: (role) => `tcp-request content lua.await-server${role === "standby" ? "" : " if { nbsrv eq 0 }"}`,
+  rules: (role) => `tcp-request content lua.await-server${role === "standby" ? "" : " unless { nbsrv eq 1 }"}`,
+  seeksPrimary: true,
 };
 
 /**
@@ -52,6 +55,7 @@ export function renderHaproxy(listeners: readonly Listener[], at?: At, entrance:
     at
       ? `  server ${node} ${hostAndPort(at(node, "postgres"))} port ${at(node, "role").port}\n`
       : `  server ${node} ${addressOf(node)}:5432\n`;
+  const seldom = (listener: string) => (entrance.seeksPrimary && listener === "primary" ? " downinter 500ms" : "");
   const section = ({ name, internal, role, nodes }: Listener) => `
 listen ${name}
   bind ${entrance.address}:${internal}
@@ -62,8 +66,8 @@ listen ${name}
   # A node of an earlier version says only its role, until \`up\` has replaced it.
   tcp-check expect rstring '^${role}( (${nodes.join("|")}))?$'
   # Twice, because a busy machine answers late.
-  default-server check ${at ? "" : "port 8009 "}inter ${role === "primary" ? "100ms" : "500ms"} fastinter 50ms fall 2 rise 1
-${at ? "" : "  default-server resolvers docker init-addr last,libc,none\n"}${nodes.map(server).join("")}`;
+  default-server check ${at ? "" : "port 8009 "}inter ${role === "primary" ? "100ms" : "500ms"} fastinter 50ms${seldom(name)} fall 2 rise 1
+${at ? "" : "  default-server resolvers docker resolve-prefer ipv4 init-addr last,libc,none\n"}${nodes.map(server).join("")}`;
   return `global
   lua-load /usr/local/share/sessions.lua${entrance.scripts}
   # Where that asks which servers are up.

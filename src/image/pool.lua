@@ -76,16 +76,7 @@ end
 
 -- PgBouncer turns clients away after a login that has failed, so a connection waits until a server says itself that it is the
 -- primary: what the last check has found may be a tenth of a second old.
-local function leads(server)
-  local address, port = server:get_addr():match("^(.*):(%d+)$")
-  -- On several hosts, the ports of a node follow each other: see core/addresses.ts.
-  local role = port == "5432" and 8009 or tonumber(port) + 2
-  local socket = core.tcp()
-  socket:settimeout(0.2)
-  local said = socket:connect(address, role) and socket:receive("*a")
-  socket:close()
-  return said and said:find("^primary") ~= nil
-end
+local ask_role = dofile("/usr/local/share/roles.lua")
 
 local places = tonumber((...)) or math.huge -- the file of an earlier version does not say
 local await_place = loadfile("/usr/local/share/places.lua")(places, ask_pgbouncer, hurry)
@@ -98,7 +89,7 @@ core.register_action("await-primary", { "tcp-req" }, function(txn)
   end
   while true do
     for _, server in pairs(core.backends.primary.servers) do
-      if server:get_stats().status:find("^UP") and leads(server) then
+      if server:get_stats().status:find("^UP") and ask_role(server):find("^primary") then
         return
       end
     end

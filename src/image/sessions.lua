@@ -25,13 +25,44 @@ local function cancel(txn)
   return true
 end
 
+-- Servers that are down are checked seldom. So while clients wait for a primary, each is asked here, on its own: a dead one takes long.
+local ask_role, asking = dofile("/usr/local/share/roles.lua"), {}
+local function seek_primary()
+  for name, server in pairs(core.backends.primary.servers) do
+    if not asking[name] then
+      asking[name] = true
+      core.register_task(function()
+        if ask_role(server) == "primary " .. name then
+          server:check_force_up()
+        end
+        core.msleep(30)
+        asking[name] = nil
+      end)
+    end
+  end
+end
+
+-- Until its first check, as after each reload, HAProxy takes a server for up: a standby would get clients that want to write.
+local function has_unchecked(backend)
+  for _, server in pairs(core.backends[backend].servers) do
+    local stats = server:get_stats()
+    if stats.status:find("^UP") and (stats.check_status or ""):find("INI") then
+      return true
+    end
+  end
+  return false
+end
+
 -- HAProxy: a new connection waits while no server is up, instead of being refused. A failover takes less than a second.
 core.register_action("await-server", { "tcp-req" }, function(txn)
   if cancel(txn) then
     txn:done()
   end
-  local deadline = core.now().sec + 5
-  while txn.f:nbsrv() == 0 and core.now().sec < deadline do
+  local backend, deadline = txn.f:be_name(), core.now().sec + 5
+  while (txn.f:nbsrv() == 0 or has_unchecked(backend)) and core.now().sec < deadline do
+    if backend == "primary" then
+      seek_primary()
+    end
     core.msleep(20)
   end
 end)
@@ -50,6 +81,17 @@ local function ask_successor()
   return status
 end
 
+-- The servers that have sessions, by backend and name. To ask for the status of one costs far more.
+local function in_use()
+  local servers = {}
+  for backend_name, backend in pairs(core.backends) do
+    for name, server in pairs(backend.servers) do
+      servers[backend_name .. "/" .. name] = server:get_cur_sess() > 0 and server or nil
+    end
+  end
+  return servers
+end
+
 -- Ends the sessions of servers that stay down: a frozen node would keep them open. HAProxy's own way to do that,
 -- `on-marked-down shutdown-sessions`, leaves those hanging for ever that are just connecting when the server dies. Half a
 -- second later there are none. The pool gives them more time: how many looks, it says where it loads this.
@@ -57,16 +99,15 @@ local looks = tonumber((...)) or 2
 core.register_task(function()
   local down, is_former = {}, false
   while true do
-    is_former = is_former or core.get_info().Stopping == 1
+    local servers, before = in_use(), down
+    is_former = is_former or next(servers) and core.get_info().Stopping == 1
     local said = is_former and ask_successor()
-    for _, backend in pairs(core.backends) do
-      for _, server in pairs(backend.servers) do
-        local name = backend:get_name() .. "/" .. server:get_name()
-        local status = said and said[name] or not said and server:get_stats().status or ""
-        down[name] = status:find("DOWN") and (down[name] or 0) + 1
-        if (down[name] or 0) >= looks then
-          server:shut_sess()
-        end
+    down = {}
+    for name, server in pairs(servers) do
+      local status = said and said[name] or not said and server:get_stats().status or ""
+      down[name] = status:find("DOWN") and (before[name] or 0) + 1
+      if (down[name] or 0) >= looks then
+        server:shut_sess()
       end
     end
     core.msleep(500)

@@ -95,6 +95,21 @@ test.each(entrances)("a query is cancelled through the port of the %s, whichever
   await Promise.all(clients.map((client) => client.end()));
 });
 
+test("whoever comes while the proxy reads its configuration anew reaches the primary", async () => {
+  const reached = new Set<boolean>();
+  for (let round = 0; round < 10; round++) {
+    const clients = Array.from({ length: 4 }, async () => {
+      for (let turn = 0; turn < 10; turn++) {
+        const client = await connect("primary");
+        reached.add((await client.query("select not pg_is_in_recovery() as leads")).rows[0].leads);
+        await client.end();
+      }
+    });
+    await Promise.all([...clients, cluster.container("proxy").run(["bash", "-c", "kill -USR2 1"])]);
+  }
+  expect([...reached]).toEqual([true]);
+});
+
 test("a client that is killed leaves no query behind", async () => {
   for (const entrance of entrances) {
     const client = await connect(entrance);

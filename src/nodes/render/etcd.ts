@@ -16,6 +16,8 @@ const common = {
   "auto-compaction-mode": "periodic",
   "auto-compaction-retention": "1h",
   "quota-backend-bytes": 268_435_456,
+  // In nanoseconds: it wakes this often to bring its database up to its log, which has every write before that is answered.
+  "backend-batch-interval": 1e9,
   "log-level": "warn",
 };
 
