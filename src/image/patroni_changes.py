@@ -18,7 +18,7 @@ from patroni import postgresql  # first: it and the others import each other
 from patroni import __main__ as program
 from patroni import ha, psycopg
 from patroni.api import RestApiServer
-from patroni.dcs import etcd, etcd3, slot_name_from_member_name
+from patroni.dcs import Cluster, etcd, etcd3, slot_name_from_member_name
 from patroni.dcs.etcd import AbstractEtcdClientWithFailover as EtcdClient
 from patroni.dcs.etcd3 import Etcd3
 from patroni.exceptions import DCSError
@@ -304,6 +304,7 @@ def expect_what_is_used(patroni):
     """Later on, and by no function that replaces another: there, a change of Patroni's would come to light only in an emergency."""
     expect(patroni.ha, "_leader_expiry", "sync_mode_is_active", "set_is_leader")
     expect(patroni.ha._rewind, "_postgresql", "trigger_check_diverged_lsn")
+    expect(Cluster.empty().status, "last_lsn")
     expect(patroni.request, "_pool")
     server = patroni.postgresql
     expect(server, "_cached_replica_timeline", "replication_state", "last_operation", "get_primary_timeline")

@@ -80,6 +80,24 @@ ENTRANCE = """select split_part(config, '=', 2) from pg_db_role_setting join pg_
     where setrole = 0 and datname = 'postgres' and config like 'postgres\\_cluster.entrance=%'"""
 
 
+RECEIVED = "greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) - '0/0'"
+
+
+class Progress:
+    """A standby that gets none of what its leader writes would show ever older rows. Without a leader, it has the newest there are."""
+
+    patience = 60  # seconds
+
+    def __init__(self) -> None:
+        self.received, self.well_at = -1, 0.0
+
+    def has_stopped(self, received: int, cluster: Any) -> bool:
+        is_behind = cluster is not None and cluster.leader and cluster.status.last_lsn > received
+        if received != self.received or not is_behind:
+            self.received, self.well_at = received, time.monotonic()
+        return time.monotonic() - self.well_at > self.patience
+
+
 class Role:
     """What this node is, looked at again and again. So everybody who asks is answered at once, also while the server is not."""
 
@@ -92,6 +110,7 @@ class Role:
     def __init__(self, patroni) -> None:
         self.patroni = patroni
         self.lead = Lead(patroni)
+        self.progress = Progress()
         self.server = None
         self.follows = False
         self.is_entrance = True
@@ -140,16 +159,17 @@ class Role:
             self.server = connect_here(application_name="role")
             self.follows = False
             # To plan it takes longer than to run it.
-            self.server.cursor().execute(f"prepare look as select pg_is_in_recovery(), ({ENTRANCE})")
+            self.server.cursor().execute(f"prepare look as select pg_is_in_recovery(), ({ENTRANCE}), {RECEIVED}")
         with self.server.cursor() as cursor:
             cursor.execute("execute look")
-            ((in_recovery, entrance),) = cursor.fetchall()
+            ((in_recovery, entrance, received),) = cursor.fetchall()
             self.is_entrance = entrance == "open" or not (entrance or self.patroni.config.get("follows"))
             if not self.follows:
                 cursor.execute(FOLLOWS)
                 ((self.follows,),) = cursor.fetchall()
         if in_recovery:
-            return "standby" if self.follows else ""
+            is_stale = self.progress.has_stopped(int(received or 0), self.patroni.ha.cluster)
+            return "standby" if self.follows and not is_stale else ""
         return "primary" if self.lead.is_certain(self.server) else ""
 
     def now(self) -> str:

@@ -42,6 +42,21 @@ class Certainty(unittest.TestCase):
         self.assertFalse(self.is_certain(renewed=79))
 
 
+class Staleness(unittest.TestCase):
+    def test_only_a_standby_that_gets_nothing_of_what_there_is_has_stopped(self) -> None:
+        progress, cluster = role.Progress(), mock.MagicMock()
+        with mock.patch.object(role.time, "monotonic") as now:
+            for now.return_value, cluster.leader, cluster.status.last_lsn, received, has_stopped in (
+                (0, "a", 5, 5, False),
+                (100, "a", 5, 5, False),
+                (150, "a", 9, 5, False),
+                (161, "a", 9, 5, True),
+                (162, "a", 9, 6, False),
+                (300, None, 9, 6, False),
+            ):
+                self.assertEqual(progress.has_stopped(received, cluster), has_stopped, now.return_value)
+
+
 class Answer(unittest.TestCase):
     def test_what_was_seen_a_while_ago_is_not_told(self) -> None:
         told = role.Role(mock.MagicMock())
@@ -63,7 +78,7 @@ class Answer(unittest.TestCase):
             (None, "closed", "follower"),
         ):
             patroni.config.get.side_effect = {"follows": follows}.get
-            answer.return_value = [(False, entrance)]
+            answer.return_value = [(False, entrance, None)]
             told.seen, told.seen_at = told.look(), role.time.monotonic()
             self.assertEqual(told.now(), said, (follows, entrance))
 
