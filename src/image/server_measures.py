@@ -72,10 +72,21 @@ SIZES = """select 'database_bytes', json_build_object('database', datname), pg_d
 union all select 'wal', '{}', sum(size) from pg_ls_waldir()"""
 
 
-SEQUENCES = """select 'sequence_used_ratio',
-    json_build_object('database', current_database(), 'sequence', format('%I.%I', schemaname, sequencename)),
-    last_value::float8 / case when increment_by > 0 then max_value else min_value end
-  from pg_sequences where last_value is not null and not cycle order by 3 desc limit 1"""
+# A sequence may have more numbers than a column that it fills: all that were made before PostgreSQL 10 are `bigint`.
+SEQUENCES = """with filled as (
+  select refobjid as sequence, adrelid as attrelid, adnum as attnum from pg_attrdef a
+    join pg_depend on classid = 'pg_attrdef'::regclass and objid = a.oid and refclassid = 'pg_class'::regclass
+  union all select objid, refobjid, refobjsubid from pg_depend
+    where classid = 'pg_class'::regclass and refclassid = classid and deptype = 'a'
+), narrow as (
+  select sequence, min(2 ^ (8 * attlen - 1)) as most from filled join pg_attribute using (attrelid, attnum)
+    where atttypid in ('int2'::regtype, 'int4'::regtype) group by sequence
+)
+select 'sequence_used_ratio', json_build_object('database', current_database(), 'sequence', seqrelid::regclass::text),
+    coalesce(pg_sequence_last_value(seqrelid)
+      / nullif(case when seqincrement > 0 then least(seqmax, most) else greatest(seqmin, -most) end, 0), 0)
+  from pg_sequence join pg_class c on c.oid = seqrelid left join narrow on sequence = seqrelid
+  where not seqcycle and relpersistence <> 't' and (seqincrement > 0 or seqmin < 0) order by 3 desc limit 1"""
 
 # Always there, so that a graph has no holes.
 ALWAYS = [
