@@ -1,5 +1,5 @@
 import pg, { type Client } from "pg";
-import { inOne, mendRoles, userOf } from "../entrance/roles.ts";
+import { inOne, letConnect, mendRoles, userOf } from "../entrance/roles.ts";
 import type { Mend } from "../health/live.ts";
 import { limited } from "../nodes/render/patroni.ts";
 import type { RoleSpec } from "./capability.ts";
@@ -22,7 +22,11 @@ export async function makeRoles(
   }
   await mendRoles(
     client,
-    wanted.map(({ name }) => userOf(name, passwords[name])),
+    wanted.map(({ name, access }) => {
+      const user = userOf(name, passwords[name]);
+      // No policy holds for changes from a slot. The first copy of a table would lack the rows that one hides, without an error.
+      return access === "replicate" ? { ...user, needs: { ...user.needs, bypassrls: true } } : user;
+    }),
     mend,
   );
   for (const role of wanted) {
@@ -30,6 +34,7 @@ export async function makeRoles(
     // Who only looks may find that it is not there yet.
     const statements = rows[0] ? repairRights(role, rows[0]) : [];
     if (statements.length > 0) await mend(`rights of ${role.name}`, () => inOne(client, statements));
+    await letConnect(client, [role.name], role.databases, mend);
   }
 }
 
@@ -65,6 +70,6 @@ export function repairRights(
     ...grant(lacking(marking), "inherit false, set false"),
     ...(former.length > 0 ? [`revoke ${list(former)} from ${role}`] : []),
     ...(lacking(marking).includes(replicating) ? [`alter role ${role} replication`] : []),
-    ...(former.includes(replicating) ? [`alter role ${role} noreplication`] : []),
+    ...(former.includes(replicating) ? [`alter role ${role} noreplication nobypassrls`] : []),
   ];
 }

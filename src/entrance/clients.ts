@@ -7,7 +7,7 @@ import { run, runUp } from "../core/command.ts";
 import { type ClusterPlan, docker, loginsOf, withRole } from "../core/plan.ts";
 import { limits } from "../health/alerts.ts";
 import { type Evidence, type NoAnswer, noAnswer, reloadOf } from "../health/evidence.ts";
-import { type Finding, fail, type Proof, pass } from "../health/finding.ts";
+import { type Finding, fail, note, type Proof, pass } from "../health/finding.ts";
 import type { Server } from "../health/server.ts";
 import { serverReached, upgrader } from "../nodes/render/patroni.ts";
 import { engineAt } from "../place/engineAt.ts";
@@ -36,6 +36,8 @@ interface Attempt {
 export interface Refusal extends NoAnswer {
   /** What to do, where that is known. */
   readonly remedy?: string;
+  /** PostgreSQL counts the connections of a role after it has accepted its password. */
+  readonly isAtLimit?: true;
 }
 
 export interface Login {
@@ -142,6 +144,8 @@ async function explainRefusal(plan: ClusterPlan, error: unknown): Promise<Refusa
   const { publishAddress, network } = plan;
   const found = noAnswer(error);
   if (renewed.includes((error as { code?: string }).code ?? "")) return { ...found, remedy: runUp(plan) };
+  const { code, routine } = error as pg.DatabaseError;
+  if (code === "53300" && routine === "InitializeSessionUserId") return { ...found, isAtLimit: true };
   const host = clientHost(publishAddress);
   if ((error as NodeJS.ErrnoException).syscall !== "connect" || !isLocal(host)) return found;
   const its = await engineAt().getNetwork(network).inspect().catch(noAnswer);
@@ -254,6 +258,9 @@ function judgeLogin({ who, host, port, wanted, found }: Attempt, evidence: Evide
   const { plan, containers } = evidence;
   const address = `${host}:${port}`;
   if ("noAnswer" in found) {
+    if (found.isAtLimit && plan.roles.some(({ name, connectionLimit }) => name === who && connectionLimit)) {
+      return note("clients", `${who} has all connections that it may have`, "if it needs more: its `connectionLimit`");
+    }
     const seeOthers = `see what else was found; which nodes the proxy reaches: ${docker(plan, "logs --tail 50", proxy)}`;
     return fail("clients", `${who} can't log in at ${address}: ${found.noAnswer}`, found.remedy ?? seeOthers);
   }

@@ -32,6 +32,7 @@ interface WantedRole {
 /** A row of `pg_authid`. */
 export type FoundRole = Readonly<Record<(typeof attributes)[keyof typeof attributes], boolean>> & {
   readonly rolpassword: string | null;
+  readonly expired?: boolean | null;
 };
 
 const everybody: WantedRole["needs"] = { login: true, superuser: false };
@@ -49,6 +50,7 @@ export function repairRole(
     const wanted = needs[attribute as keyof typeof attributes];
     return wanted === undefined || wanted === (found?.[column] ?? false) ? [] : [`${wanted ? "" : "no"}${attribute}`];
   });
+  if (found?.expired) wrong.push("valid until 'infinity'");
   const hasPassword = password === undefined || (found && matchesVerifier(password, found.rolpassword));
   const alter = (what: string) => `alter role ${role} ${what}`;
   return {
@@ -75,7 +77,7 @@ export async function mendRoles(
   further: readonly string[] = [],
 ): Promise<void> {
   const { rows } = await client.query(
-    `select rolname, rolpassword, ${Object.values(attributes).join(", ")} from pg_authid where rolname = any($1)`,
+    `select rolname, rolpassword, rolvaliduntil < now() as expired, ${Object.values(attributes).join(", ")} from pg_authid where rolname = any($1)`,
     [wanted.map(({ name }) => name)],
   );
   const foundOf = ({ name }: WantedRole) => rows.find(({ rolname }) => rolname === name);
@@ -109,6 +111,7 @@ export async function ensureRoles(
   ];
   await mendRoles(client, wanted, mend, [
     "grant pg_monitor to monitor",
+    "grant connect on database postgres to replicator, rewind, monitor, backup",
     `grant execute on function ${rewindFunctions.join(", ")} to rewind`,
     "grant pg_read_all_data to backup",
     // It marks a point in the WAL.
@@ -119,13 +122,27 @@ export async function ensureRoles(
     const name = pg.escapeIdentifier(owner);
     await mend(`database ${owner}`, () => client.query(`create database ${name} owner ${name}`));
   }
-  // Many an administrator revokes it from everybody else.
-  const shut = await client.query(
-    "select datname from pg_database where datallowconn and not has_database_privilege('backup', oid, 'connect')",
+  await letConnect(client, ["backup"], "all", mend);
+  await letConnect(client, ["replicator", "rewind", "monitor"], ["postgres"], mend);
+  await letConnect(client, ["monitor"], [owner], mend);
+}
+
+/** Many an administrator revokes this right from everybody but a database's owner. Passes over what is not there, or half dropped. */
+export async function letConnect(
+  client: Client,
+  roles: readonly string[],
+  databases: readonly string[] | "all",
+  mend: Mend,
+): Promise<void> {
+  const { rows } = await client.query<{ role: string; database: string }>(
+    `select rolname as role, datname as database from pg_roles r, pg_database d
+     where rolname = any($1) and coalesce(datname = any($2), true) and datallowconn and datconnlimit <> -2
+       and not has_database_privilege(r.oid, d.oid, 'connect')`,
+    [roles, databases === "all" ? null : databases],
   );
-  for (const { datname } of shut.rows) {
-    const grant = `grant connect on database ${pg.escapeIdentifier(datname)} to backup`;
-    await mend(`access of backup to ${datname}`, () => client.query(grant));
+  for (const { role, database } of rows) {
+    const grant = `grant connect on database ${pg.escapeIdentifier(database)} to ${pg.escapeIdentifier(role)}`;
+    await mend(`access of ${role} to ${database}`, () => client.query(grant));
   }
 }
 

@@ -70,7 +70,7 @@ function nextRotation(
 function whatClientsDo({ stack, passwords, ca, finish }: RotateOptions): string {
   const lines = [
     passwords &&
-      "The application's password has changed. Sessions go on; new ones need the new connection string (pulumi stack output).",
+      "The passwords of all owners, of declared roles and of monitor have changed. Give their clients the new connection strings (pulumi stack output): direct sessions go on, those through a pool may end within a minute.",
     ca &&
       !finish &&
       `Clients may trust the former authority or the new one. .postgres-cluster/${stack}/ca.crt has both now, also in containers that have it mounted.

@@ -1,10 +1,11 @@
 import type { Client } from "pg";
 import { knock, type Life } from "../entrance/clients.ts";
-import { inOne, mendRoles } from "../entrance/roles.ts";
+import { inOne, letConnect, mendRoles } from "../entrance/roles.ts";
 import type { NoAnswer } from "../health/evidence.ts";
 import type { Live, Mend } from "../health/live.ts";
 import { lookup } from "./pgbouncer.ts";
 import { judgePool, poolProof } from "./proof.ts";
+import { examineQueues, readQueues } from "./waiting.ts";
 
 /**
  * What the pool gets for a role's name. Nobody who may not log in directly has a secret here; nor have the cluster's own roles,
@@ -24,7 +25,8 @@ const body = `
 /** Makes or repairs the role and the function with which the pool looks up who may log in. */
 async function ensureLookup(client: Client, mend: Mend): Promise<void> {
   const needs = { login: true, superuser: false, replication: false, bypassrls: false };
-  await mendRoles(client, [{ name: lookup, needs }], mend);
+  await mendRoles(client, [{ name: lookup, needs }], mend, [`grant connect on database postgres to ${lookup}`]);
+  await letConnect(client, [lookup], ["postgres"], mend);
   const { rows } = await client.query(
     "select prosrc from pg_proc where oid = to_regprocedure('postgres_cluster.secret_of(text)')",
   );
@@ -45,12 +47,18 @@ declare module "../health/evidence.ts" {
   interface Evidence {
     /** Its certificate, if it lets clients come as far as that. */
     readonly pool?: Life | NoAnswer;
+    readonly queues?: Readonly<Record<string, string>>;
   }
 }
 
 export const pooling: Live = {
-  look: async (plan) => (plan.pooling ? { pool: await knock(plan, plan.pooling.port) } : {}),
-  examine: (evidence) => (evidence.pool ? judgePool(evidence, evidence.pool) : []),
+  async look(plan) {
+    if (!plan.pooling) return {};
+    const [pool, queues] = await Promise.all([knock(plan, plan.pooling.port), readQueues(plan)]);
+    return { pool, queues };
+  },
+  examine: (evidence) =>
+    evidence.pool ? [...judgePool(evidence, evidence.pool), ...examineQueues(evidence.queues ?? {})] : [],
   proof: poolProof as Live["proof"] & {},
   async settle({ plan, isEntrance, ask }, mend) {
     if (plan.pooling && isEntrance) await ask((client) => ensureLookup(client, mend));

@@ -30,6 +30,6 @@ test("what an earlier declaration gave is taken", () => {
   const replicating = [...right.declared, "postgres_cluster_replicating"];
   expect(repairRights({ ...analyst, access: "replicate" }, right)).toContain('alter role "analyst" replication');
   expect(repairRights(analyst, { ...right, groups: replicating, declared: replicating })).toContain(
-    'alter role "analyst" noreplication',
+    'alter role "analyst" noreplication nobypassrls',
   );
 });

@@ -40,3 +40,7 @@ test("an owner can make databases from the beginning, and whoever takes that rig
   expect(repairRole(owner, undefined).statements[0]).toBe('create role "app" createdb');
   expect(repairRole(owner, right).statements).toEqual([]);
 });
+
+test("a password that has expired counts again", () => {
+  expect(repairRole(app, { ...right, expired: true }).statements).toEqual([`alter role "app" valid until 'infinity'`]);
+});
