@@ -6,6 +6,7 @@ import { dropSlot } from "../follow/subscription.ts";
 import type { Leader, Mend } from "../health/live.ts";
 import { databasesOf } from "../nodes/losses.ts";
 import type { DatabaseSpec, RoleSpec } from "./capability.ts";
+import { makeExtensions } from "./extensions.ts";
 import { makeRoles } from "./roles.ts";
 
 /**
@@ -61,7 +62,13 @@ async function removeUndesired(
 async function dropRole(client: Client, exec: string, name: string): Promise<void> {
   const role = pg.escapeIdentifier(name);
   try {
-    await client.query(`drop role ${role}`);
+    // That it may connect, `up` may have granted. One transaction, so that it still may if it has to stay.
+    const granted = await client.query<{ revoke: string }>(
+      `select format('revoke connect on database %I from %s;', datname, $1::text) as revoke
+       from pg_database, aclexplode(datacl) where grantee = $1::text::regrole and privilege_type = 'CONNECT'`,
+      [role],
+    );
+    await client.query(`${granted.rows.map(({ revoke }) => revoke).join(" ")} drop role ${role}`);
   } catch (error) {
     const { code, message, detail } = error as pg.DatabaseError;
     if (code !== dependentObjects) throw error;
@@ -149,28 +156,6 @@ export async function createDatabase(client: Client, name: string, owner: string
   const database = pg.escapeIdentifier(name);
   await client.query(`create database ${database} owner ${pg.escapeIdentifier(owner)}`);
   await client.query(`grant connect on database ${database} to backup`);
-}
-
-async function makeExtensions(client: Client, declared: DatabaseSpec, mend: Mend): Promise<void> {
-  const { name: database, extensions, removedExtensions = [] } = declared;
-  const { rows } = await client.query<{ name: string }>("select extname as name from pg_extension");
-  const present = rows.map(({ name }) => name);
-  const change = (each: string, statement: string) =>
-    client.query(statement).catch((error: pg.DatabaseError) => {
-      throw new UserError(
-        `${database}: extension ${each}: ${[error.message, error.detail].filter(Boolean).join(". ")}`,
-      );
-    });
-  for (const each of removedExtensions.filter((name) => present.includes(name))) {
-    await mend(`extension ${each} removed from ${database}`, () =>
-      change(each, `drop extension ${pg.escapeIdentifier(each)}`),
-    );
-  }
-  for (const each of extensions.filter((name) => !present.includes(name))) {
-    // Where an application looks for them; a schema of somebody's that comes first would get them otherwise.
-    const create = `set search_path = public; create extension ${pg.escapeIdentifier(each)} cascade`;
-    await mend(`extension ${each} in ${database}`, () => change(each, create));
-  }
 }
 
 /** What has an owner of its own, and PostgreSQL's command for it where that has another name. */

@@ -3,14 +3,17 @@ import { docker, type ScopePlan } from "../core/plan.ts";
 import { connectionsTaken, type Evidence, type NoAnswer, noAnswer, writableNodes } from "../health/evidence.ts";
 import { type Finding, fail, pass } from "../health/finding.ts";
 import type { Live } from "../health/live.ts";
+import { type Rows, readRows } from "../health/rows.ts";
 import { type Database, lossesIn, readDatabases } from "../nodes/losses.ts";
 import { containerOf } from "../place/cluster.ts";
 import { ensureDatabases } from "./ensure.ts";
+import { examineExtensions, type Outdated, outdatedExtensions } from "./extensions.ts";
 
 declare module "../health/evidence.ts" {
   interface Evidence {
     /** By scope: what its primary's databases say. */
     readonly databases?: Readonly<Record<string, readonly Database[] | NoAnswer>>;
+    readonly extensions?: readonly Rows<Outdated>[];
   }
 }
 
@@ -21,9 +24,16 @@ export const databases: Live = {
       const [primary] = writableNodes({ servers }, scope);
       return primary ? [[scope.name, await readDatabases(containerOf(plan, primary)).catch(noAnswer)] as const] : [];
     });
-    return { databases: Object.fromEntries((await Promise.all(found)).flat()) };
+    const extended = plan.databases.flatMap(({ name, extensions, remove }) =>
+      remove || extensions.length === 0 ? [] : [name],
+    );
+    const extensions = await readRows<Outdated>(plan, servers, extended, outdatedExtensions);
+    return { databases: Object.fromEntries((await Promise.all(found)).flat()), extensions };
   },
-  examine: (evidence) => evidence.plan.scopes.flatMap((scope) => examineDatabases(evidence, scope)),
+  examine: (evidence) => [
+    ...evidence.plan.scopes.flatMap((scope) => examineDatabases(evidence, scope)),
+    ...examineExtensions(evidence),
+  ],
   settle: ensureDatabases,
 };
 

@@ -5,12 +5,27 @@ import { limits } from "../health/alerts.ts";
 import { type Evidence, serverOf, writableNodes } from "../health/evidence.ts";
 import { type Finding, fail, pass } from "../health/finding.ts";
 import type { Live } from "../health/live.ts";
+import { type Rows, readRows } from "../health/rows.ts";
 import { slotPrefix } from "../logical/subscriber.ts";
 import { archiveSlot } from "../nodes/render/settings.ts";
 import { ensureSlots } from "./ensure.ts";
+import { examinePublications, type Published, published, publishing } from "./publications.ts";
+
+declare module "../health/evidence.ts" {
+  interface Evidence {
+    readonly publications?: readonly Rows<Published>[];
+  }
+}
 
 export const slots: Live = {
-  examine: (evidence) => evidence.plan.scopes.flatMap((scope) => examineSlots(evidence, scope)),
+  async look(plan, servers) {
+    const databases = publishing(plan).map(({ database }) => database);
+    return { publications: await readRows<Published>(plan, await servers, databases, published) };
+  },
+  examine: (evidence) => [
+    ...evidence.plan.scopes.flatMap((scope) => examineSlots(evidence, scope)),
+    ...examinePublications(evidence),
+  ],
   settle: async (leader, mend) => {
     if (leader.isEntrance) await ensureSlots(leader, mend);
   },

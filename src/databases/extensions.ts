@@ -1,0 +1,62 @@
+import pg, { type Client } from "pg";
+import { psqlCommand } from "../core/command.ts";
+import { docker } from "../core/plan.ts";
+import { UserError } from "../core/userError.ts";
+import type { Evidence } from "../health/evidence.ts";
+import { type Finding, note } from "../health/finding.ts";
+import type { Mend } from "../health/live.ts";
+import { judgeRows } from "../health/rows.ts";
+import type { DatabaseSpec } from "./capability.ts";
+
+export async function makeExtensions(client: Client, declared: DatabaseSpec, mend: Mend): Promise<void> {
+  const { name: database, extensions, removedExtensions = [] } = declared;
+  const { rows } = await client.query<{ name: string }>("select extname as name from pg_extension");
+  const present = rows.map(({ name }) => name);
+  const change = (each: string, statement: string) =>
+    client.query(statement).catch((error: pg.DatabaseError) => {
+      throw new UserError(
+        `${database}: extension ${each}: ${[error.message, error.detail].filter(Boolean).join(". ")}`,
+      );
+    });
+  for (const each of removedExtensions.filter((name) => present.includes(name))) {
+    await mend(`extension ${each} removed from ${database}`, () =>
+      change(each, `drop extension ${pg.escapeIdentifier(each)}`),
+    );
+  }
+  for (const each of extensions.filter((name) => !present.includes(name))) {
+    // Where an application looks for them; a schema of somebody's that comes first would get them otherwise.
+    const create = `set search_path = public; create extension ${pg.escapeIdentifier(each)} cascade`;
+    await mend(`extension ${each} in ${database}`, () => change(each, create));
+  }
+  const lacking = await client.query<{ name: string; statements: string }>(lackingRights, [extensions]);
+  for (const { name, statements } of lacking.rows) {
+    await mend(`use of ${name} by the owner of ${database}`, () => change(name, statements));
+  }
+}
+
+/** A superuser has made them, and these two keep everybody else out. Both work with the rights of whoever calls them. */
+const lackingRights = `select extname as name, string_agg(format('grant %s to pg_database_owner', what), '; ') as statements
+  from pg_extension e, lateral (
+    select 'usage on schema cron' from pg_namespace n
+      where extname = 'pg_cron' and nspname = 'cron' and not has_schema_privilege('pg_database_owner', n.oid, 'usage')
+    union all select format('select, insert, update, delete on %s', config::regclass) from unnest(extconfig) config
+      where extname = 'pg_partman' and not has_table_privilege('pg_database_owner', config, 'insert')) as lacking(what)
+  where extname = any($1) group by extname`;
+
+/** New packages bring an extension's files, and leave its functions and views in each database as they were. */
+export const outdatedExtensions = `select name, installed_version as has, default_version as newest
+  from pg_available_extensions where installed_version <> default_version order by name`;
+
+export interface Outdated {
+  readonly name: string;
+  readonly has: string;
+  readonly newest: string;
+}
+
+/** `up` does not update one: that may lock tables, and there is no way back. */
+export const examineExtensions = ({ plan, extensions = [] }: Pick<Evidence, "plan" | "extensions">): Finding[] =>
+  judgeRows("extensions", plan, extensions, ({ name, has, newest }, database, node) => {
+    const update = `alter extension ${pg.escapeIdentifier(name)} update`;
+    const remedy = psqlCommand(docker(plan, "exec", node), database, [update]);
+    return [note("extensions", `${database} has ${name} ${has}, and the image ${newest}`, remedy, node)];
+  });

@@ -1,0 +1,55 @@
+import { psqlCommand, run } from "../core/command.ts";
+import { type ClusterPlan, docker } from "../core/plan.ts";
+import type { Evidence } from "../health/evidence.ts";
+import { type Finding, fail, note } from "../health/finding.ts";
+import { judgeRows } from "../health/rows.ts";
+import type { SlotSpec } from "./capability.ts";
+
+/** Of one database. Which publication a consumer asks for, only it knows: so all of them count. */
+export interface Published {
+  readonly hasPublication: boolean;
+  readonly hasTables: boolean;
+  /** Tables, as SQL, whose changed rows nothing identifies. */
+  readonly keyless: readonly string[];
+}
+
+/** From the catalogue alone: `pg_publication_tables` would wait for each table that a migration has locked. */
+export const published = `with named as (
+    select prpubid as publication, prrelid as id from pg_publication_rel
+    union select pnpubid, c.oid from pg_publication_namespace join pg_class c on relnamespace = pnnspid
+    union select p.oid, c.oid from pg_publication p, pg_class c where puballtables and c.oid >= 16384
+  ), tables as (
+    with recursive tree as (
+      table named
+      union select publication, inhrelid from tree join pg_inherits on inhparent = id join pg_class c on c.oid = inhrelid and relispartition)
+    select id, relreplident, pubupdate or pubdelete as changes from tree join pg_publication p on p.oid = publication
+      join pg_class c on c.oid = id and relkind = 'r' and relpersistence = 'p')
+  select exists (table pg_publication) as "hasPublication", exists (table tables) as "hasTables",
+    array(select distinct id::regclass::text from tables where changes and relreplident <> 'f' and not exists (
+      select from pg_index where indrelid = id and indimmediate
+        and case relreplident when 'd' then indisprimary when 'i' then indisreplident end) order by 1) as keyless`;
+
+/** The slots that tell only what is published. */
+export const publishing = ({ slots }: Pick<ClusterPlan, "slots">): readonly SlotSpec[] =>
+  slots.filter(({ plugin, remove }) => plugin === "pgoutput" && !remove);
+
+/** A slot looks well also when nothing comes through it. */
+export const examinePublications = ({ plan, publications = [] }: Pick<Evidence, "plan" | "publications">): Finding[] =>
+  judgeRows("publication", plan, publications, ({ hasPublication, hasTables, keyless }, database, node) => {
+    const slots = publishing(plan).flatMap((slot) => (slot.database === database ? [slot.name] : []));
+    const psql = (statements: readonly string[]) => psqlCommand(docker(plan, "exec", node), database, statements);
+    const nothing = `so whoever reads from slot ${slots.join(", ")} gets no changes`;
+    if (!hasPublication) {
+      const drop = psql(slots.map((name) => `select pg_drop_replication_slot($$${name}$$)`));
+      const anew = `the reader begins anew, since a new publication does not bring what was missed. Stop it; then: ${drop}; ${run("up")} --stack ${plan.stack}`;
+      return [fail("publication", `${database} has no publication, ${nothing}`, anew, node)];
+    }
+    if (!hasTables) {
+      const add = `as the owner of ${database}, also for a table that was dropped and made again: \`alter publication ${slots[0]} add table …\``;
+      return [note("publication", `no table of ${database} is published, ${nothing}`, add, node)];
+    }
+    if (keyless.length === 0) return [];
+    const what = `updates and deletes fail in published tables of ${database} without a key: ${keyless.join(", ")}`;
+    const full = psql(keyless.map((table) => `alter table ${table} replica identity full`));
+    return [note("publication", what, `give each a primary key, or: ${full}`, node)];
+  });
