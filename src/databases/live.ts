@@ -20,10 +20,13 @@ declare module "../health/evidence.ts" {
 export const databases: Live = {
   async look(plan, asked) {
     const servers = await asked;
-    const found = plan.scopes.map(async (scope) => {
-      const [primary] = writableNodes({ servers }, scope);
-      return primary ? [[scope.name, await readDatabases(containerOf(plan, primary)).catch(noAnswer)] as const] : [];
-    });
+    // Nodes that follow have the same, and nothing is to be mended there.
+    const found = plan.scopes
+      .filter(({ follows }) => !follows)
+      .map(async (scope) => {
+        const [primary] = writableNodes({ servers }, scope);
+        return primary ? [[scope.name, await readDatabases(containerOf(plan, primary)).catch(noAnswer)] as const] : [];
+      });
     const extended = plan.databases.flatMap(({ name, extensions, remove }) =>
       remove || extensions.length === 0 ? [] : [name],
     );

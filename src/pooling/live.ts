@@ -1,4 +1,5 @@
 import type { Client } from "pg";
+import { isEntrance } from "../core/plan.ts";
 import { knock, type Life } from "../entrance/clients.ts";
 import { inOne, letConnect, mendRoles } from "../entrance/roles.ts";
 import type { NoAnswer } from "../health/evidence.ts";
@@ -60,7 +61,9 @@ export const pooling: Live = {
   examine: (evidence) =>
     evidence.pool ? [...judgePool(evidence, evidence.pool), ...examineQueues(evidence.queues ?? {})] : [],
   proof: poolProof as Live["proof"] & {},
-  async settle({ plan, isEntrance, ask }, mend) {
-    if (plan.pooling && isEntrance) await ask((client) => ensureLookup(client, mend));
+  async settle({ plan, scope, ask }, mend) {
+    // Also on the nodes of an upgrade, before clients come there.
+    if (plan.pooling && isEntrance(plan, scope.follows ?? scope.name))
+      await ask((client) => ensureLookup(client, mend));
   },
 };

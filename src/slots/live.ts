@@ -7,6 +7,7 @@ import { type Finding, fail, pass } from "../health/finding.ts";
 import type { Live } from "../health/live.ts";
 import { type Rows, readRows } from "../health/rows.ts";
 import { slotPrefix } from "../logical/subscriber.ts";
+import { upgrader } from "../nodes/render/patroni.ts";
 import { archiveSlot } from "../nodes/render/settings.ts";
 import { ensureSlots } from "./ensure.ts";
 import { examinePublications, type Published, published, publishing } from "./publications.ts";
@@ -69,6 +70,8 @@ const dropSlot = ({ plan }: Evidence, name: string, primary: string): string =>
 
 function beginAnew(evidence: Evidence, name: string, primary: string): string {
   if (name.startsWith(slotPrefix)) return runUp(evidence.plan);
+  if (name.startsWith(upgrader))
+    return `its database has to be copied anew: ${dropSlot(evidence, name, primary)}; \`status\` then says how`;
   const declared = evidence.plan.slots.some((slot) => slot.name === name);
   const make = declared ? `; ${run("up")} --stack ${evidence.plan.stack}` : "";
   return `whoever reads from it has to begin anew, from a new slot: ${dropSlot(evidence, name, primary)}${make}`;

@@ -63,7 +63,7 @@ export async function forecast(
   const time = { copy: 0, pause: shortestPause };
   for (const side of sides) {
     const overflow = await watchWal(side);
-    const { copy, pause, obstacles, notes } = await rehearse(side, image.name, progress);
+    const { copy, pause, obstacles, notes } = await rehearse(side, version, image.name, progress);
     const whose = (line: string) => (sides.length > 1 ? `${side.scope.name}: ${line}` : line);
     // Standbys and the archive get it as well, and each row is compared.
     const real = copy * (1 + side.scope.nodes.length / 3);

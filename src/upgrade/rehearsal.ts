@@ -37,7 +37,7 @@ pg_ctl start --silent --wait -D $data -l /tmp/log -o "\${*@Q} --unix_socket_dire
 const addresses = { source: "127.0.0.1", target: "127.0.0.2" } as const;
 
 /** Restores the newest state of these nodes, and copies that to a server of `image`, as an upgrade does. The cluster is only asked. */
-export async function rehearse(live: Side, image: string, progress: Progress): Promise<Rehearsed> {
+export async function rehearse(live: Side, version: number, image: string, progress: Progress): Promise<Rehearsed> {
   const { plan, scope } = live;
   const { stack } = plan;
   await using restored = await progress.step("Rehearsal: restoring the newest backup", (update) =>
@@ -49,7 +49,8 @@ export async function rehearse(live: Side, image: string, progress: Progress): P
     { stack, purpose: "rehearsal", image, network, scratch: paths.dataVolume },
     engine,
   );
-  await using tools = await Toolbox.open(stack, (await restored.container.inspect())!.Image, network, engine);
+  const newer = version > live.version ? image : (await restored.container.inspect())!.Image;
+  await using tools = await Toolbox.open(stack, newer, network, engine);
   const options = await live.values(settings);
   await restored.container.run(["bash", "-c", start, "start", `--listen_addresses=${addresses.source}`, ...options]);
   await empty.container.run(["bash", "-c", start, "start", `--listen_addresses=${addresses.target}`, ...options]);

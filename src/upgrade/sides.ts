@@ -4,6 +4,7 @@ import { type Address, reach } from "../core/addresses.ts";
 import { run } from "../core/command.ts";
 import { paths } from "../core/paths.ts";
 import { type ClusterPlan, isEntrance, planOf, type ScopePlan } from "../core/plan.ts";
+import { versionOf } from "../core/postgres/versions.ts";
 import { UserError } from "../core/userError.ts";
 import type { Conninfo } from "../importing/conninfo.ts";
 import { Toolbox } from "../importing/toolbox.ts";
@@ -98,6 +99,11 @@ export class Side extends Server {
     });
   }
 
+  /** PostgreSQL's. */
+  get version(): number {
+    return versionOf(this.plan.nodes.find(({ name }) => name === this.node)!);
+  }
+
   /** Past the proxy, which leads to one side alone. */
   addressOf(node = this.node): Address {
     return reach(this.plan.hosts, planOf(this.plan, node), "postgres");
@@ -156,9 +162,9 @@ export const slotPrefix = "postgres_cluster_upgrade_";
 export const slotFor = (database: string): string =>
   `${slotPrefix}${database.replaceAll(/[^a-z0-9]/g, "_").slice(0, 28)}_${hash("sha256", database).slice(0, 8)}`;
 
-/** The programs are those of `from`: they know all that it has, also in its newest minor version. They log in as no superuser. */
+/** The programs are those of the newer version, since they refuse a server that is newer than themselves. They log in as no superuser. */
 export async function toolsFor({ from, to, database }: Link): Promise<Toolbox> {
-  const { plan, container } = from;
+  const { plan, container } = from.version > to.version ? from : to;
   const [found, own, authority] = await Promise.all([
     container.inspect(),
     container.readFile(paths.certificate),

@@ -2,14 +2,11 @@ import { haveProven } from "../backups/borrow.ts";
 import { run } from "../core/command.ts";
 import { paths } from "../core/paths.ts";
 import { type ClusterPlan, isEntrance, withRole } from "../core/plan.ts";
-import { versionOf } from "../core/postgres/versions.ts";
 import { UserError } from "../core/userError.ts";
-import type { Leader } from "../health/live.ts";
 import { awaitCopies } from "../nodes/copiedSlots.ts";
 import { Patroni } from "../nodes/patroni.ts";
 import { containerOf } from "../place/cluster.ts";
 import { Connections } from "../place/sql.ts";
-import { pooling } from "../pooling/live.ts";
 import type { Progress } from "../toolchain/run.ts";
 import { refuseAbsent } from "./consumers.ts";
 import { notesOf } from "./entrance.ts";
@@ -80,14 +77,10 @@ export async function move(
       compared.push({ ...link, tools });
     }
   }
-  const { to } = pairs.at(-1)!;
-  const ask: Leader["ask"] = async (work) => work(await to.client());
-  await pooling.settle!({ plan: to.plan, isEntrance: true, ask } as Leader, async (_, work) => void (await work()));
   return await around(await prepareMove(pairs, compared, progress));
 }
 
-const copyAgain = ({ to: { plan, node } }: Pair) =>
-  `${run("upgrade")} --stack ${plan.stack} --to ${versionOf(plan.nodes.find(({ name }) => name === node)!)}`;
+const copyAgain = ({ to }: Pair) => `${run("upgrade")} --stack ${to.plan.stack} --to ${to.version}`;
 
 async function refuseObstacles(pairs: readonly Pair[]): Promise<void> {
   const obstacles = (await Promise.all(pairs.map(({ from }) => obstaclesOf(from)))).flat();
