@@ -53,6 +53,13 @@ export const slots: Capability = {
   keys,
   read: (root: Section<typeof keys>, spec) =>
     root.get("slots") === undefined ? { slots: [] } : { slots: read(root, spec) },
+  // Newer minor versions of PostgreSQL load only the plugins that are named, by default their own two.
+  settings(settings, { slots = [] }) {
+    if (!slots.some(({ plugin, remove }) => plugin === "wal2json" && !remove)) return settings;
+    const { postgresql } = settings;
+    const parameters = { output_plugin_libraries: "pgoutput, test_decoding, wal2json", ...postgresql.parameters };
+    return { ...settings, postgresql: { ...postgresql, parameters } };
+  },
   edits: (before, after) => namedEdits("slots", before, after),
 };
 

@@ -106,3 +106,15 @@ test("whoever is declared gets in again after a hardening, and can still be remo
   cluster.configure({ roles: [{ name: "analyst", remove: true }, reader] });
   await cluster.up();
 });
+
+test.each(["wal2json", "test_decoding"])("a declared slot with the plugin %s tells of a change", async (plugin) => {
+  cluster.configure({ slots: [{ name: plugin, plugin }] });
+  await cluster.up();
+  await query(app, `create table for_${plugin} as select 1`);
+  const read = await cluster.sql(
+    "pg-1",
+    `select data from pg_logical_slot_get_changes('${plugin}', null, null)`,
+    "app",
+  );
+  expect(JSON.stringify(read)).toContain(`for_${plugin}`);
+});
