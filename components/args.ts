@@ -6,7 +6,7 @@ export interface ClusterArgs {
   readonly mode: "async" | "quorum" | "logical";
   /** The PostgreSQL instances. At least one, two in modes quorum and logical. */
   readonly nodes: readonly {
-    /** Identifies the node: another name is another node. A host name of one label, not `arbiter`, `proxy`, `backup` or `localhost`. */
+    /** Identifies the node: another name is another node. A host name of one label, not `arbiter`, `proxy`, `backup` or `localhost`, nor that of another container of the cluster, such as `pool`. */
     readonly name: string;
     /** What differs from the cluster's `parameters` on this node. */
     readonly parameters?: Readonly<Record<string, string | number | boolean>>;

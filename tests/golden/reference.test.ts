@@ -52,7 +52,11 @@ function members(table: Keys, indent: string): string {
 
 test("docs/config.md", async () => {
   const [before, , after] = readFileSync("docs/config.md", "utf8").split(/(?<=<!-- keys -->\n)|(?=<!-- end of keys -->)/);
-  const table = ["| key | default | what it is | allowed |", "|---|---|---|---|", ...rows(keys), ""].join("\n");
+  const groups = Map.groupBy(Object.entries<Key>(keys), ([name, key]) => (key.keys ? `\`${name}\`` : "Single keys"));
+  const head = ["| key | default | what it is | allowed |", "|---|---|---|---|"];
+  const table = [...groups]
+    .flatMap(([title, its]) => [`### ${title}`, "", ...head, ...rows(Object.fromEntries(its)), ""])
+    .join("\n");
   await expect(`${before}${table}${after}`).toMatchFileSnapshot("../../docs/config.md");
 });
 

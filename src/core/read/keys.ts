@@ -121,7 +121,7 @@ const own = {
     required: true,
     keys: {
       name: {
-        text: "Identifies the node: another name is another node. A host name of one label, not `arbiter`, `proxy`, `backup` or `localhost`.",
+        text: "Identifies the node: another name is another node. A host name of one label, not `arbiter`, `proxy`, `backup` or `localhost`, nor that of another container of the cluster, such as `pool`.",
         schema: v.string("is not text"),
         required: true,
       },
