@@ -33,10 +33,10 @@ pg_restore --list dump > all
 pg_restore --list --section=pre-data dump | sed -E "/$entry (DEFAULT )?ACL /d" > first
 sed -En "/^[0-9]+; 0 [0-9]+ TABLE DATA /p" all > rows
 cat first rows | awk 'NR == FNR { done[$1]; next } !($1 in done)' - all > last
-${restoring} -L first -d "service=target${asUpgrader}" --transaction-size=200`;
+${restoring} -L first --role=postgres -d "service=target${asUpgrader}" --transaction-size=200`;
 const rest = `set -e; cd /tmp
 ${restoring} -L rows -d service=target --jobs="$1"
-${restoring} -L last -d "service=target${asUpgrader}" --jobs="$1"
+${restoring} -L last --role=postgres -d "service=target${asUpgrader}" --jobs="$1"
 rm -r dump`;
 
 /** Makes the database that was dumped, with its locale, and all in it with its owner and rights. */
@@ -49,8 +49,24 @@ export async function restore(both: Both, tools: Toolbox, update: Update): Promi
   const measure = async () => formatBytes((await to.values<number>(size, "postgres", [database]))[0]!);
   const jobs = await jobsOn(tools.container.engine);
   await tools.run(first);
+  await giveExtensions(both);
   await carryTables(both, tools, configured);
   await watching(measure, update, () => tools.run(rest, `${jobs}`));
+}
+
+/** A dump does not say whose they are, and no statement changes that. But who has made one updates it, or drops it. */
+async function giveExtensions({ from, to, database }: Both): Promise<void> {
+  const owners = await from.rows(
+    "select extname as name, extowner::regrole as owner from pg_extension where extowner <> 'postgres'::regrole",
+    database,
+  );
+  await to.rows(
+    `with given as (update pg_extension set extowner = owner from json_to_recordset($1) wanted(name name, owner regrole)
+       where extname = name returning tableoid as class, oid as id, extowner)
+     insert into pg_shdepend select oid, class, id, 0, 'pg_authid'::regclass, extowner, 'o' from given, pg_database where datname = current_database()`,
+    database,
+    [JSON.stringify(owners)],
+  );
 }
 
 /** Without statistics, the first queries would be slow. Partitioned tables have some of their own. */

@@ -59,6 +59,7 @@ const state = () =>
      select indexdef from pg_indexes where schemaname = 'public' order by 1;
      select proname, proowner::regrole from pg_proc where proname ~ '^(twice|who$)' order by 1;
      select rolname, rolpassword, rolconnlimit, rolvaliduntil, rolbypassrls from pg_authid where rolname !~ '^(pg_|postgres_cluster_)' order by 1;
+     select extname, extowner::regrole from pg_extension order by 1;
      select datname, datlocale from pg_database order by 1;
      select jobid, jobname, command from cron.job order by 1;
      select evtname from pg_event_trigger where evtname = 'note_made';

@@ -13,6 +13,7 @@ create event trigger note_made on ddl_command_end when tag in ('CREATE TABLE') e
 select cron.schedule('tick', '1 seconds', 'insert into public.ticks default values');
 
 set role app;
+create extension hstore;
 create table ticks (version int default current_setting('server_version_num')::int / 10000);
 create type mood as enum ('good');
 create table item (
