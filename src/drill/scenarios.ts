@@ -124,8 +124,16 @@ async function thereAndBack({ plan, witness, say, undo, interrupted }: Drill): P
   if (next === undefined) throw new UserError(`There is no newer version than PostgreSQL ${present}.`);
   const step = (...options: readonly string[]) => {
     say(`upgrade ${options.join(" ")}`);
-    const onLine = (line: string) => void (/^(Writes paused|Their data)| follows: /.test(line) && say(line));
-    return runCommand(process.execPath, [process.argv[1]!, "upgrade", "--stack", plan.stack, ...options], { onLine });
+    const said: string[] = [];
+    const onLine = (line: string) => {
+      said.push(line);
+      if (/^(Writes paused|Their data)| follows: /.test(line)) say(line);
+    };
+    const command = [process.argv[1]!, "upgrade", "--stack", plan.stack, ...options];
+    return runCommand(process.execPath, command, { onLine }).catch((cause) => {
+      interrupted.throwIfAborted();
+      throw new UserError(said.join("\n"), { cause });
+    });
   };
   const [there, back] = next > present ? ["--finish", "--back"] : ["--back", "--finish"];
   if (begun === undefined) undo(() => step("--abandon"));
