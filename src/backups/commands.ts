@@ -55,7 +55,7 @@ function render(found: ScopeBackups, now = Date.now()): string {
   ]);
   const last = newestWalAt ? ` The last WAL came ${ago(now, new Date(newestWalAt).toISOString())}.` : "";
   const span = !restorableSince
-    ? "Nothing can be restored."
+    ? `Nothing can be restored${fault ? " at the moment" : ""}.`
     : code === "other past"
       ? "What the cluster writes now can't be restored."
       : fault && !backups.at(-1)?.proof

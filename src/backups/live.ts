@@ -1,5 +1,6 @@
 import { run } from "../core/command.ts";
 import { type ClusterPlan, docker, planOf } from "../core/plan.ts";
+import { stackConfigPath } from "../core/spec.ts";
 import { ago, formatBytes, formatMinute } from "../core/units.ts";
 import { limits } from "../health/alerts.ts";
 import { type Evidence, type NoAnswer, noAnswer, serverOf, writableNodes } from "../health/evidence.ts";
@@ -91,6 +92,8 @@ function remedyFor(code: FaultCode | undefined, plan: ClusterPlan, stanza: strin
     }
     case "key":
       return `set \`backups.s3.accessKey\` and the secret \`s3SecretKey\` to a key that may read, write, list and delete there`;
+    case "bucket":
+      return `mend the bucket, or \`backups.s3\` in ${stackConfigPath(stack)}. It is tried again every five minutes; at once: ${run("backup")} --stack ${stack}`;
     case "passphrase":
       return "set the former `backupPassphrase` again, or choose another folder or path in `backups`";
     case "no index":

@@ -24,7 +24,7 @@ export interface ScopeBackups {
 }
 
 /** Faults that a person has to end (image/repository.py and image/owner.py). */
-export type FaultCode = "other database" | "other cluster" | "other past" | "passphrase" | "no index" | "key";
+export type FaultCode = "other database" | "other cluster" | "other past" | "passphrase" | "no index" | "key" | "bucket";
 
 export interface Backup {
   readonly label: string;
@@ -49,6 +49,9 @@ interface Proof {
   readonly repository?: { readonly since: number | null; readonly damage: readonly string[] };
 }
 
+/** Seconds: `status` and `up` must go on without a repository that hangs. And the exit code of `timeout`. */
+const [patience, timedOut] = [60, 124];
+
 const kinds = { full: "full", diff: "differential", incr: "incremental" } as const;
 
 /** Asks the backup container, which need not be able to reach the nodes. Throws ContainerNotRunning, or a UserError. */
@@ -56,7 +59,8 @@ export async function readBackups(plan: ClusterPlan): Promise<readonly ScopeBack
   if (!plan.backups) return [];
   const listed = withRole(plan, "backup").map(async ({ name }): Promise<Readonly<Record<string, Listed>>> => {
     const container = containerOf(plan, name);
-    const { exitCode, stdout, stderr } = await Shell.in(container).run("backup list");
+    const { exitCode, stdout, stderr } = await Shell.in(container).run(`timeout ${patience} backup list`);
+    if (exitCode === timedOut) throw new UserError(`${container.name}: no answer from the repository in ${patience} s`);
     if (exitCode !== 0) throw new UserError(`${container.name}: ${stderr.trim()}`);
     return JSON.parse(stdout);
   });

@@ -2,9 +2,10 @@ import { required } from "../apply/environment.ts";
 import { run } from "../core/command.ts";
 import { paths } from "../core/paths.ts";
 import type { ContainerPlan, NodePlan } from "../core/plan.ts";
-import { environmentName } from "../core/recorded.ts";
+import { stackConfigPath } from "../core/spec.ts";
 import { UserError } from "../core/userError.ts";
 import { sayLost } from "../nodes/volumes.ts";
+import { Shell } from "../place/shell.ts";
 import type { ThrowAwayContainer } from "../place/throwAway.ts";
 import { recordedData } from "../toolchain/dataRecord.ts";
 
@@ -13,7 +14,7 @@ import { recordedData } from "../toolchain/dataRecord.ts";
  * in its place who has lost its volumes.
  */
 export async function refuseFormer(errand: ThrowAwayContainer, stack: string, hasRepository: boolean): Promise<void> {
-  if (hasRepository && (await hasBackups(errand))) {
+  if (hasRepository && (await hasBackups(errand, stack))) {
     throw new UserError(
       `There is no data of ${stack}, but the repository has backups of it. To get it back: ${run("restore")} --stack ${stack} --in-place
 For an empty database: choose another folder or path in \`backups\`, or remove them: ${run("destroy")} --stack ${stack} --delete-data removes those in a volume.`,
@@ -25,9 +26,13 @@ For an empty database: choose another folder or path in \`backups\`, or remove t
   throw new UserError(sayLost(stack, nodes, "no backups"));
 }
 
-async function hasBackups(errand: ThrowAwayContainer): Promise<boolean> {
-  const script = `PGBACKREST_CONFIG_PATH=${paths.config}/backup timeout 30 pgbackrest info --output=json`;
-  const { stanzas } = JSON.parse(required(environmentName("backup/schedule.json")));
-  const found: { name: string; backup: unknown[] }[] = JSON.parse(await errand.run(["sh", "-c", script]));
-  return found.some(({ name, backup }) => stanzas.includes(name) && backup.length > 0);
+/** A repository that can't be read may have some. */
+async function hasBackups({ container }: ThrowAwayContainer, stack: string): Promise<boolean> {
+  const script = `PGBACKREST_CONFIG_PATH=${paths.config}/backup timeout 60 backup count`;
+  const { exitCode, stdout, stderr } = await Shell.in(container).run(script);
+  if (exitCode === 0) return Number(stdout) > 0;
+  throw new UserError(
+    `No database was made, since the repository may have backups of ${stack}: ${stderr.trim() || "it does not answer"}
+What to do: mend that, or \`backups\` and its secrets in ${stackConfigPath(stack)}, and run this again.`,
+  );
 }

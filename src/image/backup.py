@@ -9,6 +9,7 @@ restoring it.
   backup renew STANZA            expects another database of that name; the backups of the former stay for their time
   backup own STANZA              takes the repository over from another cluster of this name, which is gone
   backup list                    prints what there is, by stanza, as JSON
+  backup count                   prints how many backups there are, and asks no server
   backup flush STANZA            has the WAL of this moment in the repository
   backup restore STANZA DATA …   restores into a data directory that does not exist; options go to pgBackRest. Ends with JSON
 
@@ -130,6 +131,7 @@ def forget(stanza: str) -> None:
 
 def prepare(stanza: str, say: Say, begins: bool = False) -> None:
     """Has the repository ready for its backups. When this process `begins`, also says if it has those of another database."""
+    repository.reach(stanza)
     owner.claim(stanza)
     if begins:
         repository.refuse_weak_key(stanza)  # now, while `up` still looks
@@ -159,6 +161,11 @@ def has_files(stanza: str) -> bool:
         for entry in repository.listed(stanza, f"{kind}/{stanza}", "--recurse").values()
     ]
     return any(each["type"] == "file" for each in found)
+
+
+def count(stanza: str) -> int:
+    repository.reach(stanza)
+    return len(repository.described(stanza)["backup"])
 
 
 # ---- The container's process
@@ -263,6 +270,7 @@ def describe_all() -> dict[str, Any]:
     for stanza in declared()["stanzas"]:
         found[stanza] = noted(stanza)
         try:
+            repository.reach(stanza)
             known = info(stanza)
             newest = repository.newest_wal(known, lead_of(stanza))
             found[stanza] |= known | {"newest_wal": newest, "newest_at": repository.came_at(known, newest)}
@@ -328,6 +336,8 @@ def main(command: str = "serve", *arguments: str) -> None:
             prove(stanza, say)
     elif command == "list":
         print(json.dumps(describe_all()))
+    elif command == "count":
+        print(sum(map(count, declared()["stanzas"])))
     elif command == "prove":
         (stanza,) = arguments
         with attempt(stanza, say) as say:

@@ -12,6 +12,7 @@ from programs import Failure, Say, execute, run
 from replay import HERE, ask, run_in_each_database, stop
 from repository import GENTLY, column, connect, info, lacks_wal, megabytes, pgbackrest, read_repository
 from restore import copy_of, restore, unfinished
+from wal import target_timeline
 
 PROOFS = "/var/lib/pgbackrest/proof"
 # Tables whose rows are counted, on the primary as well: so none that would take minutes. In bytes.
@@ -44,7 +45,7 @@ def prove(stanza: str, say: Say, everything: bool = False) -> list[str]:
     pgbackrest(stanza, "check")  # returns once the WAL up to here is in the repository
     started = time.monotonic()
     try:
-        restore_copy(stanza, marked, say)
+        restore_copy(stanza, newest, marked, say)
     except Failure:
         with contextlib.suppress(Failure):  # the first one says more
             pgbackrest(stanza, "annotate", f"--set={newest['label']}", "--annotation=proof=")
@@ -68,10 +69,11 @@ def prove(stanza: str, say: Say, everything: bool = False) -> list[str]:
     return damage
 
 
-def restore_copy(stanza: str, marked: Marked, say: Say) -> None:
+def restore_copy(stanza: str, backup: dict[str, Any], marked: Marked, say: Say) -> None:
     """Fails unless the restored server has what was marked, and is sound."""
     data = f"{PROOFS}/{stanza}"
-    target = ["--type=name", f"--target={marked.name}", f"--target-timeline={marked.timeline}"]
+    timeline = target_timeline(backup, marked.timeline)
+    target = ["--type=name", f"--target={marked.name}", f"--target-timeline={timeline}"]
     options = [*target, "--target-action=promote", GENTLY]
     server = None
     try:
@@ -141,7 +143,7 @@ def mark(stanza: str) -> Marked:
     (database,) = column(
         other,
         """select datname from pg_database where datallowconn and not datistemplate
-        and datconnlimit <> 0 and has_database_privilege(oid, 'connect') order by pg_database_size(oid) desc limit 1""",
+        and datconnlimit not in (0, -2) and has_database_privilege(oid, 'connect') order by pg_database_size(oid) desc limit 1""",
     )
     connection = connect(stanza, database)
     for attempt in range(100):

@@ -136,5 +136,6 @@ def ask(database: str, query: str, user: str = "postgres") -> list[str]:
 
 def run_in_each_database(query: str) -> None:
     """Runs the statements that this query returns."""
-    for database in ask("postgres", "select datname from pg_database where datallowconn"):
+    # -2: what an interrupted `drop database` has left, where nobody gets in.
+    for database in ask("postgres", "select datname from pg_database where datallowconn and datconnlimit <> -2"):
         ask(database, f"{query}\n\\gexec")

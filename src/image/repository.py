@@ -27,6 +27,8 @@ MEANINGS = {
     ),
     "unexpected eof while reading": (None, "the node that was copied has ended: take the backup again"),
     "found outside of section": ("passphrase", "the repository can't be read: it has another passphrase, or none"),
+    "must begin with / for 'repo1-path'": ("bucket", "`backups.s3.path` has to begin with /"),
+    "forbids dots": ("bucket", "pgBackRest takes no bucket with a dot in its name: choose another `backups.s3.bucket`"),
     "directory not empty": ("no index", "the repository has lost the files that say what it has"),
     r"info is missing|missing file '\S+\.info'": (
         "no index",
@@ -66,7 +68,7 @@ def refusal(said: str) -> Failure | None:
     ]
     what = f"{request[1] if request else 'a request'}: {': '.join(reasons) or status[2] or status[1]}"
     if status[1] != "403":
-        return Failure(f"the bucket refuses {what}")
+        return Failure(f"the bucket refuses {what}", "bucket")
     key = s3_key()
     return Failure(f"the bucket refuses the key{f' {key}' if key else ''}: {what}", "key")
 
@@ -94,11 +96,31 @@ def refuse_weak_key(stanza: str) -> None:
 def put(path: str, text: str) -> None:
     """Writes a file of our own into the repository, for which pgBackRest has no command. Where that is not a bucket, it is here."""
     how = configured()
-    root = how["repo1-path"].strip("/")
     if "repo1-s3-bucket" not in how:
-        os.makedirs(os.path.dirname(f"/{root}/{path}"), mode=0o750, exist_ok=True)
-        write_text(f"/{root}/{path}", text)
+        os.makedirs(os.path.dirname(f"{how['repo1-path']}/{path}"), mode=0o750, exist_ok=True)
+        write_text(f"{how['repo1-path']}/{path}", text)
         return
+    status, said = ask_bucket("PUT", path, {"data-binary": text, "max-time": "60"})
+    if status not in (200, 201, 204):
+        raise explained(said)
+
+
+def reach(stanza: str) -> None:
+    """Raises Failure within seconds if the bucket is away. pgBackRest would try for many minutes, without a word."""
+    if s3_key():
+        status, said = ask_bucket("GET", f"owner/{stanza}", {"max-time": "5", "retry": "1"})
+        if status >= 500:
+            raise explained(said)
+
+
+# By curl's exit code.
+HINTS = {35: ". It has to speak HTTPS", 60: ". A certificate of its own making needs `backups.s3.ca`"}
+
+
+def ask_bucket(method: str, path: str, more: dict[str, str]) -> tuple[int, str]:
+    """Its status, and the answer as pgBackRest words a refusal. `more`: options of curl. Raises Failure if there is none."""
+    how = configured()
+    root = how["repo1-path"].strip("/")
     bucket, endpoint, is_host = how["repo1-s3-bucket"], how["repo1-s3-endpoint"], how["repo1-s3-uri-style"] == "host"
     place = urllib.parse.quote("/".join(filter(None, (root, path))))
     address = f"https://{bucket}.{endpoint}/{place}" if is_host else f"https://{endpoint}/{bucket}/{place}"
@@ -106,17 +128,17 @@ def put(path: str, text: str) -> None:
         "user": f"{how['repo1-s3-key']}:{how['repo1-s3-key-secret']}",
         "aws-sigv4": f"aws:amz:{how['repo1-s3-region']}:s3",
         "url": address,
-        "data-binary": text,
+        **more,
         **({"cacert": how["repo1-storage-ca-file"]} if "repo1-storage-ca-file" in how else {}),
     }
     # On its input: a secret is not for the list of processes.
     told = "".join(f"{name} = {json.dumps(value)}\n" for name, value in options.items())
     form = "\nHTTP request failed with %{http_code}"
-    done = execute("curl", "-sS", "--max-time", "60", "-X", "PUT", "-w", form, "--config", "-", input=told)
+    done = execute("curl", "-sS", "-X", method, "-w", form, "--config", "-", input=told)
     if done.returncode != 0:
-        raise Failure(f"the bucket does not answer: {done.stderr.strip()}")
-    if not done.stdout.endswith((" 200", " 201", " 204")):
-        raise explained(f"*** Path/Query ***:\nPUT /{place}\n{done.stdout}")
+        reason = re.sub(r"^curl: \(\d+\) ", "", done.stderr.partition("\n")[0])
+        raise Failure(f"the bucket at {endpoint} does not answer: {reason}{HINTS.get(done.returncode, '')}", "bucket")
+    return int(done.stdout[-3:]), f"*** Path/Query ***:\n{method} /{place}\n{done.stdout}"
 
 
 def pgbackrest(stanza: str, command: str, *options: str, **how: Any) -> str:
@@ -384,6 +406,7 @@ def has_other_database(found: dict[str, Any]) -> bool:
 
 def flush(stanza: str) -> None:
     """Returns once the repository has everything up to now. A recovery to a time ends at the next commit, so there is one."""
+    reach(stanza)
     connection = connect(stanza, "postgres")
     with connection:
         connection.cursor().execute("select pg_current_xact_id()")

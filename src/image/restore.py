@@ -17,7 +17,7 @@ from archived_wal import Archive
 from owner import WENT_BACK, begun_by, is_lost, read_conflict, without_former
 from programs import Failure, Say, read_text, write_text
 from replay import Server, ask, last_commit, read_log, replay, replayed, run_in_each_database, stop
-from repository import FAST, info, pgbackrest, without_servers
+from repository import FAST, info, pgbackrest, reach, without_servers
 from wal import Timelines, position
 
 # For those who follow another server to a moment: where the repository has nothing from after it, the newest will do, and where
@@ -70,6 +70,7 @@ def restore_server(stanza: str, data: str, options: list[str], say: Say) -> str 
 def restore_to_target(stanza: str, data: str, options: list[str], say: Say) -> tuple[Server, str]:
     """From the last backup that leads to the target. pgBackRest alone would follow the newest timeline."""
     given = dict(each.removeprefix("--").split("=", 1) for each in options if each != FOLLOWS)
+    reach(stanza)
     backups = info(stanza)["backup"]
     with Archive(stanza) as archive:
         begun = begun_by(backups)
@@ -82,7 +83,7 @@ def restore_to_target(stanza: str, data: str, options: list[str], say: Say) -> t
             )
     backup = find_backup(backups, timelines, target, given.get("set"))
     until = {name: given[name] for name in ("type", "target", "target-action") if target.stops}
-    chosen = {**until, "target-timeline": target.timeline, "set": backup["label"]}
+    chosen = {**until, "target-timeline": wal.target_timeline(backup, target.timeline), "set": backup["label"]}
     server = restore(stanza, data, [*(f"--{name}={value}" for name, value in chosen.items()), FAST], say)
     said = read_log(copy_of(data))
     reached = last_commit(said) or as_text(backup["timestamp"]["stop"])

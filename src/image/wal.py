@@ -200,6 +200,12 @@ def find_position(timelines: Timelines, wanted: int, end: Callable[[int], int]) 
     return max(filter(reaches, timelines), default=None)
 
 
+def target_timeline(backup: Mapping[str, Any], timeline: int) -> str:
+    """As recovery is told. By its number it needs the history file, which may be far older than any backup, and so have been removed by a
+    bucket's rule for old files. That of a later timeline is younger than the backup."""
+    return "current" if int(backup["archive"]["start"][:8], 16) == timeline else str(timeline)
+
+
 def leads_to(timelines: Timelines, timeline: int, of: int, at: int) -> bool:
     """Whether a server that is at a position of timeline `of` can go on to `timeline`."""
     return of == timeline or timelines[timeline].former.get(of, -1) >= at

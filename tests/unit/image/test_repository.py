@@ -5,8 +5,9 @@ import unittest
 from unittest import mock
 
 import repository
+from programs import Failure
 from repository import Lead, explained, newest_wal
-from wal import History
+from wal import History, target_timeline
 
 
 class Repository(unittest.TestCase):
@@ -48,6 +49,10 @@ class NewestBackup(unittest.TestCase):
         ):
             self.assertEqual([repository.leads_to(found, each) for each in (2, 3, 4, 5)], [True, True, False, True])
 
+    def test_it_needs_no_history_file_that_is_older_than_itself(self) -> None:
+        backup = {"archive": {"start": "000000190000000000000005"}}
+        self.assertEqual([target_timeline(backup, each) for each in (25, 26)], ["current", "26"])
+
 
 REFUSED = """unable to load info file: HTTP request failed with 403 (Forbidden):
 *** Path/Query ***:
@@ -70,7 +75,22 @@ class Bucket(unittest.TestCase):
 
     def test_other_answers_are_not_about_the_key(self) -> None:
         failure = explained("HTTP request failed with 503 (Slow Down):\n*** Path/Query ***:\nGET /backups?list-type=2")
-        self.assertEqual((str(failure), failure.code), ("the bucket refuses GET /backups: Slow Down", None))
+        self.assertEqual((str(failure), failure.code), ("the bucket refuses GET /backups: Slow Down", "bucket"))
+
+    def reach(self, code: int, status: str, complaint: str = "") -> None:
+        s3 = {"bucket": "b", "endpoint": "s3.test", "uri-style": "path", "key": "k", "key-secret": "s", "region": "r"}
+        how = {"repo1-path": "/", **{f"repo1-s3-{name}": value for name, value in s3.items()}}
+        curl = mock.Mock(returncode=code, stdout=f"\nHTTP request failed with {status}", stderr=complaint)
+        with mock.patch.multiple(repository, configured=lambda: how, execute=lambda *_, **__: curl):
+            repository.reach("shop")
+
+    def test_one_that_is_away_is_named_before_pgbackrest_waits_for_it(self) -> None:
+        with self.assertRaisesRegex(Failure, "s3.test does not answer: wrong version number. It has to speak HTTPS"):
+            self.reach(35, "000", "curl: (35) wrong version number\n")
+        with self.assertRaisesRegex(Failure, "refuses GET /owner/shop: 503"):
+            self.reach(0, "503")
+        for status in ("200", "403", "404"):  # pgBackRest says at once what these mean
+            self.reach(0, status)
 
 
 class NewestWal(unittest.TestCase):
