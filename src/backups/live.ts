@@ -1,5 +1,7 @@
+import { hostOf } from "../core/addresses.ts";
 import { run } from "../core/command.ts";
-import { type ClusterPlan, docker, planOf } from "../core/plan.ts";
+import { addressOf } from "../core/paths.ts";
+import { type ClusterPlan, docker, planOf, type ScopePlan } from "../core/plan.ts";
 import { stackConfigPath } from "../core/spec.ts";
 import { ago, formatBytes, formatMinute } from "../core/units.ts";
 import { limits } from "../health/alerts.ts";
@@ -7,10 +9,11 @@ import { type Evidence, type NoAnswer, noAnswer, serverOf, writableNodes } from 
 import { type Finding, fail, pass } from "../health/finding.ts";
 import type { Live } from "../health/live.ts";
 import type { Server } from "../health/server.ts";
+import { cloneAnew } from "../nodes/patroni.ts";
 import { archiveSlot } from "../nodes/render/settings.ts";
 import { awaitProof } from "./awaitProof.ts";
 import { refuseUnrestored, unprovenRisk } from "./beforeUp.ts";
-import { type FaultCode, readBackups, type ScopeBackups } from "./readBackups.ts";
+import { type Backup, type FaultCode, readBackups, type ScopeBackups } from "./readBackups.ts";
 
 declare module "../health/evidence.ts" {
   interface Evidence {
@@ -43,6 +46,7 @@ export function examineBackups(evidence: Evidence): Finding[] {
     const where = plan.scopes.length > 1 ? scope.name : undefined;
     return [
       found && examineLatest(found, plan, scope.stanza, at, where),
+      ...examineAvoided(found?.backups.at(-1), plan, scope, primary),
       server &&
         (examineWaiting(server, plan, primary!) ?? (found && examineArchived(found, server, plan.stack, primary!))),
     ].filter((each) => each !== undefined);
@@ -75,6 +79,20 @@ function examineLatest(
   const here =
     repository?.folder || repository?.s3 ? "" : `; does not survive the loss of ${host ? `host ${host}` : "this host"}`;
   return pass("backup", `${formatBytes(newest.bytes)}, ${since(newest.endedAt)}, ${proof}${damaged}${here}`, where);
+}
+
+/** A server counts only damaged pages that somebody reads there; a backup reads all. */
+function examineAvoided(newest: Backup | undefined, plan: ClusterPlan, scope: ScopePlan, primary?: string): Finding[] {
+  if (!newest?.avoided) return [];
+  const [, address, file] = /^(.*):(.*)$/.exec(newest.avoided)!;
+  const addressesOf = (node: string) => [addressOf(node), hostOf(plan.hosts, planOf(plan, node).host)?.address];
+  return scope.nodes
+    .filter((node) => addressesOf(node).includes(address))
+    .map((node) => {
+      const handOver = node === primary ? `${run("switchover")} --stack ${plan.stack} && ` : "";
+      const remedy = `check its disk, then clone it anew: ${handOver}${cloneAnew(plan, node)} && ${run("backup")} --stack ${plan.stack}`;
+      return fail("checksums", `the last backup found damaged pages in ${file}, and left this node out`, remedy, node);
+    });
 }
 
 function remedyFor(code: FaultCode | undefined, plan: ClusterPlan, stanza: string): string {

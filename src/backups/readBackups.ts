@@ -24,7 +24,14 @@ export interface ScopeBackups {
 }
 
 /** Faults that a person has to end (image/repository.py and image/owner.py). */
-export type FaultCode = "other database" | "other cluster" | "other past" | "passphrase" | "no index" | "key" | "bucket";
+export type FaultCode =
+  | "other database"
+  | "other cluster"
+  | "other past"
+  | "passphrase"
+  | "no index"
+  | "key"
+  | "bucket";
 
 export interface Backup {
   readonly label: string;
@@ -37,6 +44,8 @@ export interface Backup {
   readonly storedBytes: number;
   /** Undefined until it has been restored. */
   readonly proof?: Proof;
+  /** A standby's file with damaged pages, as `host:path`, because of which this one was taken from the primary. */
+  readonly avoided?: string;
 }
 
 interface Proof {
@@ -110,7 +119,7 @@ interface Described {
   readonly type: keyof typeof kinds;
   readonly timestamp: { readonly start: number; readonly stop: number };
   readonly info: { readonly size: number; readonly repository: { readonly delta: number } };
-  readonly annotation?: { readonly proof?: string };
+  readonly annotation?: { readonly proof?: string; readonly avoided?: string };
 }
 
 function readBackup({ label, type, timestamp, info, annotation }: Described): Backup {
@@ -125,5 +134,6 @@ function readBackup({ label, type, timestamp, info, annotation }: Described): Ba
     bytes: info.size,
     storedBytes: info.repository.delta,
     ...(proof && { proof }),
+    ...(annotation?.avoided && { avoided: annotation.avoided }),
   };
 }

@@ -21,6 +21,7 @@ On a node:
 import contextlib
 import json
 import os
+import re
 import shutil
 import signal
 import socket
@@ -62,6 +63,7 @@ def declared() -> dict[str, Any]:
 # By their times, pgBackRest takes a file for unchanged that the primary wrote just before the former backup listed it. But files are copied
 # from a standby, which may not have had that on its disk yet: every later backup would lack it, too.
 COMPARED = "--delta"
+FROM_PRIMARY = "--backup-standby=n"
 
 
 def take(stanza: str, kind: str, say: Say) -> None:
@@ -87,7 +89,7 @@ def take(stanza: str, kind: str, say: Say) -> None:
     watch.start()
     try:
         note_begin = [f"--annotation={BEGINS}={owner.as_text(conflict.since)}"] if conflict else []
-        pgbackrest(stanza, "backup", f"--type={kind}", COMPARED, *note_begin, GENTLY)
+        copy(stanza, kind, [COMPARED, *note_begin, GENTLY], say)
     finally:
         done.set()
         watch.join()
@@ -98,6 +100,34 @@ def take(stanza: str, kind: str, say: Say) -> None:
     say(
         f"backup {newest['label']}: {megabytes(newest['info']['size'])}, of which {megabytes(newest['info']['repository']['delta'])} are new"
     )
+
+
+def copy(stanza: str, kind: str, options: list[str], say: Say) -> None:
+    """From a standby, which spares the primary. But pgBackRest always takes the same one, whatever is wrong with it."""
+
+    def back_up(kind: str, *more: str) -> list[str]:
+        """Returns the files with damaged pages, as `host:path`."""
+        warnings = ["--log-level-console=warn", "--log-level-stderr=error"]
+        said = pgbackrest(stanza, "backup", f"--type={kind}", *options, *warnings, *more)
+        return re.findall(r"invalid page checksums? found in file (\S+)", said)
+
+    try:
+        damaged = back_up(kind)
+    except Failure as failure:
+        if "standby" not in failure.said:
+            raise
+        say(f"from the primary instead, since {str(failure).splitlines()[0]}")
+        back_up(kind, FROM_PRIMARY)
+        return
+    if not damaged:
+        return
+    say(f"once more, from the primary: {damaged[0]} is damaged")
+    spoiled = repository.described(stanza)["backup"][-1]
+    if back_up(spoiled["type"], FROM_PRIMARY):
+        return  # the proof says what is wrong there
+    sound = repository.newest_backup(repository.described(stanza))
+    pgbackrest(stanza, "annotate", f"--set={sound}", f"--annotation=avoided={damaged[0]}")
+    pgbackrest(stanza, "expire", f"--set={spoiled['label']}")
 
 
 def ended_conflict(stanza: str) -> owner.Conflict | None:
@@ -131,7 +161,6 @@ def forget(stanza: str) -> None:
 
 def prepare(stanza: str, say: Say, begins: bool = False) -> None:
     """Has the repository ready for its backups. When this process `begins`, also says if it has those of another database."""
-    repository.reach(stanza)
     owner.claim(stanza)
     if begins:
         repository.refuse_weak_key(stanza)  # now, while `up` still looks

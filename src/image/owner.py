@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 
 from attempts import OTHER_PAST
 from programs import Failure, read_text, write_text
-from repository import ask, pgbackrest, put, read_file
+from repository import ask, pgbackrest, put, reach, read_file
 from wal import BEGINS, Timeline, Timelines
 
 
@@ -54,6 +54,7 @@ def hold_off(stanza: str) -> None:
 
 def claim(stanza: str, force: bool = False) -> None:
     """Makes this cluster the owner, or lets it stay that. Raises Failure while there is another one."""
+    reach(stanza)  # or the lock would be held for minutes, also after another bucket has been declared
     with open(f"/run/postgresql/{stanza}.claim", "w", encoding="utf-8") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         sign_for(stanza, force)

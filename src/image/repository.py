@@ -108,7 +108,7 @@ def put(path: str, text: str) -> None:
 def reach(stanza: str) -> None:
     """Raises Failure within seconds if the bucket is away. pgBackRest would try for many minutes, without a word."""
     if s3_key():
-        status, said = ask_bucket("GET", f"owner/{stanza}", {"max-time": "5", "retry": "1"})
+        status, said = ask_bucket("GET", f"owner/{stanza}", {"max-time": "5"})
         if status >= 500:
             raise explained(said)
 
@@ -128,6 +128,9 @@ def ask_bucket(method: str, path: str, more: dict[str, str]) -> tuple[int, str]:
         "user": f"{how['repo1-s3-key']}:{how['repo1-s3-key-secret']}",
         "aws-sigv4": f"aws:amz:{how['repo1-s3-region']}:s3",
         "url": address,
+        # A busy bucket asks for that, with status 503.
+        "retry": "3",
+        "retry-max-time": "8",
         **more,
         **({"cacert": how["repo1-storage-ca-file"]} if "repo1-storage-ca-file" in how else {}),
     }

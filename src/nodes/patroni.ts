@@ -1,6 +1,6 @@
 import type { Client } from "pg";
 import { paths } from "../core/paths.ts";
-import type { ClusterPlan, ScopePlan } from "../core/plan.ts";
+import { type ClusterPlan, docker, type ScopePlan } from "../core/plan.ts";
 import { UserError } from "../core/userError.ts";
 import { containerOf } from "../place/cluster.ts";
 import { type Container, unlessEnded } from "../place/container.ts";
@@ -35,6 +35,12 @@ export const serves = (member: Pick<Member, "role" | "state">) => leads(member) 
 /** By parameter, what a restart would change: `max_connections 100 → 120`. */
 export const pendingChanges = ({ pending_restart_reason: reason = {} }: Pick<Member, "pending_restart_reason">) =>
   Object.entries(reason).map(([name, { old_value, new_value }]) => `${name} ${old_value} → ${new_value}`);
+
+/** The command that gives a standby a new copy of the data. Patroni refuses it for the leader, and while there is none. */
+export function cloneAnew(plan: ClusterPlan, node: string): string {
+  const { scope } = plan.nodes.find(({ name }) => name === node)!;
+  return `${docker(plan, "exec", node)} patronictl reinit --force --wait ${scope} ${node}`;
+}
 
 export interface PatroniView {
   readonly members: readonly Member[];
@@ -166,6 +172,17 @@ export class Patroni {
       if (answer !== undefined && answer.status < 500) yield { ...answer, node };
     }
   }
+}
+
+/**
+ * After `patronictl pause`, no server starts in a new container, and nobody takes over. The declared settings would end that, but are
+ * written last.
+ */
+export async function endMaintenance(node: Container, say: (line: string) => void): Promise<void> {
+  const isPaused = `grep -qs '"pause": true' ${paths.data}/patroni.dynamic.json`;
+  if ((await Shell.in(node).run(isPaused).catch(unlessEnded))?.exitCode !== 0) return;
+  const answer = await askPatroni(node, "PATCH", "/config", { pause: null });
+  if (answer?.status === 200) say("Patroni was in maintenance mode: that has ended.");
 }
 
 /**

@@ -22,6 +22,7 @@ test.for([
   ["other past", "docker restart shop-pg-1"],
   ["passphrase", "backupPassphrase"],
   ["key", "may read, write, list and delete"],
+  ["bucket", "`backups.s3`"],
   ["no index", "backup forget shop"],
   [undefined, "docker restart shop-backup"],
 ] as const)("what to do about a fault depends on its code, not on its words: %s", ([code, remedy]) => {
@@ -30,6 +31,16 @@ test.for([
   // Whoever pastes a command that words follow must see where it ends.
   const outside = finding!.remedy!.replaceAll(/`[^`]*`/g, "");
   expect(outside).not.toMatch(/(npm run|docker) .*[.:;,] /);
+});
+
+test("a node whose damaged pages a backup has avoided is named", () => {
+  const backup = { label: "", kind: "full", startedAt: 0, endedAt: 0, bytes: 0, storedBytes: 0 } as const;
+  const found = examined({ backups: [{ ...backup, avoided: "pg-1.cluster.internal:/data/base/5/6" }] });
+  expect(found.find(({ check }) => check === "checksums")).toMatchObject({
+    ok: false,
+    node: "pg-1",
+    remedy: expect.stringContaining("patronictl reinit --force --wait shop pg-1 && npm run backup"),
+  });
 });
 
 test("files that come while one looks are not missing", () => {
