@@ -123,6 +123,7 @@ def drain(cursor: Any, server: Any) -> None:
 
 ARCHIVING = 2  # seconds for a repository that is there
 SENDING = 0.5  # and for standbys to receive the end
+CONFIRMING = 2  # and for all others who read the WAL to confirm it
 
 
 def release_early(patroni: Any) -> None:
@@ -140,7 +141,19 @@ def release_early(patroni: Any) -> None:
         stopping = cluster_lsn and server.is_running()
         if stopping:
             threading.Thread(target=end_archiver, args=(stopping,), daemon=True).start()
+            # A standby that is away would keep this node from following, for which the next primary's commits may wait.
+            threading.Thread(target=end_senders, args=(stopping, True), daemon=True).start()
         return True
+
+    def stop_without_consumers(stop: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
+        """A server does not stop before each has confirmed everything, which some never do. Their slots keep what they lack."""
+
+        def before_shutdown() -> None:
+            if former := options.get("before_shutdown"):
+                former()
+            threading.Thread(target=end_senders, args=(server.is_running(), False), daemon=True).start()
+
+        return stop(*arguments, **{**options, "before_shutdown": before_shutdown})
 
     def demote_without_archiver(demote: Callable[[str], Any], mode: str) -> Any:
         """Its last file would cost the processor a quarter of a second while everybody waits. An archiver that is told to end waits for
@@ -150,6 +163,7 @@ def release_early(patroni: Any) -> None:
         return demote(mode)
 
     wrap(patroni.ha, "is_failover_possible", is_possible_soon)
+    wrap(server, "stop", stop_without_consumers)
     wrap(patroni.ha, "demote", demote_without_archiver)
 
 
@@ -165,8 +179,19 @@ def hang_up(patroni: Any) -> None:
 
 def await_senders(server: Any) -> None:
     """Each ends once its standby has confirmed that it has everything."""
-    senders = [each for each, title in children(server.is_running()) if "walsender replicator" in title]
-    wait_for_end(senders, SENDING)
+    wait_for_end(senders(server.is_running(), True), SENDING)
+
+
+def senders(server: psutil.Process | None, to_standbys: bool) -> list[psutil.Process]:
+    """Either those, or the ones to subscribers and consumers of changes."""
+    found = [(each, title) for each, title in children(server) if ": walsender " in title]
+    return [each for each, title in found if (": walsender replicator " in title) == to_standbys]
+
+
+def end_senders(server: psutil.Process | None, to_standbys: bool) -> None:
+    for each in wait_for_end(senders(server, to_standbys), CONFIRMING):
+        with contextlib.suppress(psutil.NoSuchProcess):
+            each.terminate()
 
 
 def end_archiver(server: psutil.Process) -> None:

@@ -1,8 +1,9 @@
-import type { QueryConfig } from "pg";
+import type { Client, QueryConfig } from "pg";
 import { say } from "../apply/environment.ts";
 import { runningOf } from "../apply/inForce.ts";
 import { run } from "../core/command.ts";
 import type { NodePlan } from "../core/plan.ts";
+import { formatBytes } from "../core/units.ts";
 import { UserError } from "../core/userError.ts";
 import { Container } from "../place/container.ts";
 import type { PortBinding } from "../place/network.ts";
@@ -29,13 +30,44 @@ export async function switchOver(
   wait = false,
 ): Promise<string> {
   await prepareStop(container, leader, say, wait);
-  const answer = await askPatroni(container, "POST", "/switchover", { leader, candidate });
+  const ready = await withConnection(container, (client) => awaitReplayed(client, candidate, say));
+  const answer = await askPatroni(container, "POST", "/switchover", { leader, candidate: ready });
   if (answer && isRefusal(answer, await membersSeenBy(container), leader)) {
     const reasons = refusalIn(await container.logTail(200));
     throw new UserError([`${leader} can't hand over: ${answer.body}`, ...reasons].join("\n  "));
   }
   if (answer?.status !== 200) say(`${leader} has not stopped yet: another node leads as soon as it has`);
   return successor(container, leader);
+}
+
+/** Those that commits wait for come first. */
+const unreplayed = `select application_name as name, greatest($1 - replay_lsn, 0)::float8 as bytes from pg_stat_replication
+  where usename = 'replicator' and replay_lsn is not null order by bytes, sync_state = 'async'`;
+
+/**
+ * Patroni looks only at what a standby has received, and nobody can write until that is replayed. So this waits while clients still go on.
+ * Returns who is to lead: the `candidate`, else one that is ready, or undefined if all are.
+ */
+export async function awaitReplayed(
+  leader: Pick<Client, "query">,
+  candidate: string | undefined,
+  say: (line: string) => void,
+): Promise<string | undefined> {
+  const [{ lsn }] = (await leader.query("select pg_current_wal_flush_lsn() as lsn")).rows;
+  let behind = "";
+  const timer = setTimeout(() => say(`${behind}; writes go on meanwhile`), 2_000);
+  const look = async () => {
+    const { rows } = await leader.query<{ name: string; bytes: number }>(unreplayed, [lsn]);
+    const best = rows.find(({ name }) => name === (candidate ?? name));
+    // Of one that does not follow, Patroni says why it can't lead.
+    if (!best || rows.every(({ bytes }) => bytes === 0)) return { name: candidate };
+    behind = `${best.name} has ${formatBytes(best.bytes)} of WAL to replay first`;
+    return best.bytes === 0 ? best : undefined;
+  };
+  const onTimeout = () =>
+    new UserError(`${behind}, and gets no further: a query there, or its disk, holds it up. The same node leads.`);
+  const waited = until(look, { timeout: 60_000, progress: () => behind, onTimeout });
+  return (await waited.finally(() => clearTimeout(timer))).name;
 }
 
 /**

@@ -136,3 +136,16 @@ class Stopping(unittest.TestCase):
         with mock.patch.object(draining, "wait_for_end") as wait:
             draining.await_senders(server)
         wait.assert_called_once_with(processes[:1], draining.SENDING)
+
+    def test_a_consumer_that_confirms_nothing_is_ended_and_no_standby_with_it(self) -> None:
+        titles = [f"postgres: shop: {each} app" for each in ("walsender replicator", "walsender debezium", "app")]
+        processes = [mock.Mock(cmdline=lambda title=title: [title]) for title in titles]
+        patroni, drain = mock.Mock(), mock.Mock()
+        patroni.postgresql.is_running().children = lambda: processes
+        patroni.postgresql.stop = lambda before_shutdown=None: before_shutdown and before_shutdown()
+        at_once = lambda target, args, daemon: mock.Mock(start=lambda: target(*args))
+        draining.release_early(patroni)
+        with mock.patch.multiple(draining, wait_for_end=lambda left, _: left, threading=mock.Mock(Thread=at_once)):
+            patroni.postgresql.stop(before_shutdown=drain)
+        drain.assert_called_once_with()
+        self.assertEqual([each.terminate.called for each in processes], [False, True, False])
