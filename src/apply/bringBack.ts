@@ -4,6 +4,7 @@ import { type ClusterPlan, planOf } from "../core/plan.ts";
 import type { HostSpec } from "../core/spec.ts";
 import { UserError } from "../core/userError.ts";
 import { askArbiter, cutOff } from "../nodes/arbiter.ts";
+import { endMaintenance } from "../nodes/patroni.ts";
 import { containerOf, engineOf, whySilent } from "../place/cluster.ts";
 import { isStatus, unlessSilent } from "../place/container.ts";
 import { engineAt } from "../place/engineAt.ts";
@@ -41,6 +42,10 @@ export async function heal(
   const nodes = plan.nodes.map(({ name }) => name).filter((name) => present.has(name));
   const fault = nodes.length > 0 && cutOff(await askArbiter(plan), nodes);
   if (fault) throw new UserError(`${fault.detail}. What to do: ${fault.remedy}`);
+  for (const scope of plan.scopes) {
+    const node = scope.nodes.find((name) => present.has(name));
+    if (node) await endMaintenance(containerOf(plan, node), say);
+  }
   return [];
 }
 

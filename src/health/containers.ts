@@ -2,12 +2,13 @@ import { run, runUp } from "../core/command.ts";
 import { paths } from "../core/paths.ts";
 import { type ClusterPlan, docker, planOf } from "../core/plan.ts";
 import { stackConfigPath } from "../core/spec.ts";
+import { cloneAnew } from "../nodes/patroni.ts";
 import { containerOf } from "../place/cluster.ts";
 import { unlessEnded } from "../place/container.ts";
 import type { Packages } from "../place/packages.ts";
 import { Shell } from "../place/shell.ts";
 import { limits } from "./alerts.ts";
-import type { Evidence } from "./evidence.ts";
+import { type Evidence, primaryOf, scopeOf } from "./evidence.ts";
 import { type Finding, fail, note, pass } from "./finding.ts";
 
 /** What is on a host that is away is not known, and said once. Of the only one, nobody would be there to say it. */
@@ -56,7 +57,9 @@ export function examineContainers({ plan, containers, servers }: Evidence): Find
     if (server !== undefined && "noAnswer" in server && server.server !== "full") {
       // One that stands still writes no log, and ends only by force.
       const awake = `if it stays so: \`${docker(plan, "restart -t 10", name)}\`. Until then, ${log}`;
-      return found(server.noAnswer, server.noAnswer.includes("timeout expired") ? awake : log);
+      if (server.noAnswer.includes("timeout expired")) return found(server.noAnswer, awake);
+      const anew = `its log says why: \`${docker(plan, "logs --tail 50", name)}\`. If its data is damaged, clone it anew: ${cloneAnew(plan, name)}`;
+      return found(server.noAnswer, primaryOf({ servers }, scopeOf(plan, name)) ? anew : log);
     }
     return pass("container", "runs", name);
   });

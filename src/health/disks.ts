@@ -3,7 +3,7 @@ import { docker, planOf, type ScopePlan, withRole } from "../core/plan.ts";
 import { stackConfigPath } from "../core/spec.ts";
 import { formatBytes } from "../core/units.ts";
 import { archiveSlot } from "../nodes/render/settings.ts";
-import { isNearlyFull } from "../place/room.ts";
+import { butFiles, isNearlyFull } from "../place/room.ts";
 import { limits } from "./alerts.ts";
 import type { Evidence } from "./evidence.ts";
 import { type Finding, fail } from "./finding.ts";
@@ -19,7 +19,9 @@ export function examineRoom({ rooms = {}, plan }: Evidence, scope: ScopePlan): F
     const room = rooms[name];
     if (room === undefined || !isNearlyFull(room)) return [];
     const state =
-      room.free === 0 ? "is full" : `is nearly full: ${formatBytes(room.free)} of ${formatBytes(room.size)} are free`;
+      room.free === 0
+        ? "is full"
+        : `is nearly full: ${formatBytes(room.free)} of ${formatBytes(room.size)} are free${butFiles(room)}`;
     const volume = planOf(plan, name).keeps!.volume;
     const where = `docker volume inspect ${volume}`;
     return [

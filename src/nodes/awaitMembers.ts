@@ -7,10 +7,10 @@ import { containerOf } from "../place/cluster.ts";
 import { Container, unlessEnded } from "../place/container.ts";
 import { engineAt } from "../place/engineAt.ts";
 import { complaintsOf } from "../place/explain.ts";
-import { isNearlyFull, roomOf } from "../place/room.ts";
+import { butFiles, isNearlyFull, roomOf } from "../place/room.ts";
 import { Shell } from "../place/shell.ts";
 import { until } from "../place/until.ts";
-import { askPatroni, leads, type Member, type Patroni, serves } from "./patroni.ts";
+import { askPatroni, cloneAnew, endMaintenance, leads, type Member, type Patroni, serves } from "./patroni.ts";
 import { switchOver } from "./switchOver.ts";
 import { explainLoss } from "./volumes.ts";
 
@@ -44,6 +44,9 @@ export async function awaitMembers(plan: ClusterPlan, patroni: Patroni): Promise
         else if (behind.includes(name) && state === "streaming") tell(name, "has to catch up with its leader");
         else tell(name, leads(member) ? "leads" : state);
       }
+      // Its container may have begun only now.
+      const stopped = members.find(({ name, state }) => state === "stopped" && patroni.scope.nodes.includes(name));
+      if (stopped) await endMaintenance(patroni.container(stopped.name), (line) => tell(patroni.scope.name, line));
       if (members.length > 0 && members.every(({ state }) => state === "stopped")) await beginAnew(plan, patroni);
       await giveUpOnFullDisk(patroni, members);
       const missing = patroni.scope.nodes.filter((node) => !members.some((each) => each.name === node && serves(each)));
@@ -130,7 +133,9 @@ async function fullDisks(patroni: Patroni, nodes: readonly string[]): Promise<st
   const rooms = await Promise.all(nodes.map((node) => roomOf(patroni.container(node), paths.dataVolume)));
   return nodes.flatMap((node, index) => {
     const room = rooms[index];
-    return room && isNearlyFull(room) ? [`The disk of ${node} is full: ${formatBytes(room.free)} are free.`] : [];
+    return room && isNearlyFull(room)
+      ? [`The disk of ${node} is full: ${formatBytes(room.free)} are free${butFiles(room)}.`]
+      : [];
   });
 }
 
@@ -153,7 +158,9 @@ async function stuck(
   }));
   const logs = [...arbiters, ...nodes].map(async ({ line, container }) => `${line}\n${await complaintsOf(container)}`);
   const what = `The cluster does not get whole: nothing new has happened for ${patience / 1000} s.`;
-  return new UserError([[what, ...disks].join("\n"), ...(await Promise.all(logs))].join("\n\n"));
+  const anew = members?.some(leads) && disks.length === 0 ? failing : [];
+  const advice = anew.map((node) => `If the data of ${node} is damaged, clone it anew: ${cloneAnew(plan, node)}`);
+  return new UserError([[what, ...disks].join("\n"), ...(await Promise.all(logs)), ...advice].join("\n\n"));
 }
 
 /** Milliseconds without any new state after which a node counts as stuck. */
@@ -178,13 +185,16 @@ export async function awaitJoined(): Promise<void> {
     async () => {
       const answer = await askPatroni(container, "GET", "/patroni");
       const found = answer && JSON.parse(answer.body);
-      const now = found ? [found.role, found.replication_state ?? found.state].join(", ") : "starting";
-      if (now !== state) say(`${node}: ${now}`);
+      const copy = found?.state === "creating replica" ? await cloning(container) : undefined;
+      const now = found ? [found.role, copy ?? found.replication_state ?? found.state].join(", ") : "starting";
+      // One that the primary turns away "streams" as well, for a moment at each attempt.
+      const lasts = now === state;
+      if (!lasts) say(`${node}: ${now}`);
       state = now;
       if (found?.role === "uninitialized" && found.cluster_unlocked) return true;
       const joined =
         found?.state === "running" && (found.role === "primary" || found.replication_state === "streaming");
-      return joined || undefined;
+      return (joined && lasts) || undefined;
     },
     {
       timeout: patienceWithJoining,

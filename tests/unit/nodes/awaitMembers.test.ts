@@ -5,16 +5,22 @@ import { type Member, Patroni } from "../../../src/nodes/patroni.ts";
 import { localShell } from "../../integration/support/localShell.ts";
 
 /** A node whose server has crashed, on a disk of 1 TB. */
-const crashed = (state: string, free: number) =>
+const crashed = (state: string, free: number, inodes = "0 0") =>
   ({
     scope: { name: "unit", nodes: ["pg-1"] },
     members: async () => [{ name: "pg-1", role: "leader", state } satisfies Member],
-    container: () => localShell(`pg-1 ${state}`, { df: `echo 1000000000000 ${free}` }),
+    container: () => localShell(`pg-1 ${state} ${inodes}`, { df: `echo 1000000000000 ${free} ${inodes}` }),
   }) as unknown as Patroni;
 
 test.each(["crashed", "start failed"])("`up` does not wait for a server that has no room: %s", async (state) => {
   await expect(awaitMembers({} as ClusterPlan, crashed(state, 4096))).rejects.toThrow(
     "The disk of pg-1 is full: 4.1 kB are free.\nMake room there, and run `up` again.",
+  );
+});
+
+test("a disk is also full when it takes no more files", async () => {
+  await expect(awaitMembers({} as ClusterPlan, crashed("crashed", 5e11, "6000 0"))).rejects.toThrow(
+    "are free, but it takes only 0 more files",
   );
 });
 
