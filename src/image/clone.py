@@ -27,6 +27,7 @@ from wal import SEGMENT, History, position
 
 PROGRESS = "/run/postgresql/clone"
 FAILURES = "/run/postgresql/clone.failures"
+SLOT = socket.gethostname().replace("-", "_")
 LONGEST_PAUSE = 60  # seconds: less than `up` waits
 WAL_FACTOR = 8  # fetching and replaying WAL takes as long as copying this many times its size
 
@@ -75,8 +76,11 @@ def has_room(needed: int) -> bool:
 
 def size_of_primary() -> int:
     """In bytes. Everybody may ask for that of the default tablespace, which is where the database lies."""
-    query = "select pg_tablespace_size('pg_default')"
-    return int(run("psql", "-XAtc", query, f"{options.connstring} dbname=postgres connect_timeout=3"))
+    return int(ask_database("select pg_tablespace_size('pg_default')"))
+
+
+def ask_database(query: str) -> str:
+    return run("psql", "-XAtc", query, f"{options.connstring} dbname=postgres connect_timeout=3")
 
 
 def read_failures() -> dict[str, Any]:
@@ -154,8 +158,7 @@ def restore_backup(needed: int) -> dict[str, Any] | None:
     segment = start // SEGMENT
     while subprocess.run([*get, name := history.file(segment), f"{copy}/pg_wal/{name}"]).returncode == 0:
         segment += 1
-    slot = socket.gethostname().replace("-", "_")
-    _type, kept, _timeline = ask_primary(f"READ_REPLICATION_SLOT {slot}")
+    _type, kept, _timeline = ask_primary(f"READ_REPLICATION_SLOT {SLOT}")
     if not kept or position(kept) // SEGMENT > segment:
         raise Failure(
             f"WAL is missing between the repository's and what the primary keeps, from {kept or 'nowhere'} on"
@@ -169,9 +172,16 @@ def clear() -> None:
     tablespaces.empty(tablespaces.locations(options.connstring), volume)
 
 
+def renew_slot() -> None:
+    """One that has lost its WAL keeps none ever again, though a standby may stream from it. Patroni makes the one that is missing."""
+    lost = f"from pg_replication_slots where slot_name = '{SLOT}' and invalidation_reason is not null and not active"
+    ask_database(f"select pg_drop_replication_slot(slot_name) {lost}")
+
+
 def make() -> dict[str, Any]:
     """Whatever is wrong with the backups, the cluster gets its standby."""
     clear()
+    renew_slot()
     needed = size_of_primary()
     refuse_without_room(needed)
     try:
