@@ -10,6 +10,7 @@ import threading
 import time
 
 import certificate
+import standstill
 import succession
 from draining import hang_up, let_go, release_early
 from handover import KeptWal
@@ -292,6 +293,7 @@ def run_with_changes(run, patroni):
     let_go(patroni)
     FormerLead(patroni).apply()
     forget_removed_nodes(patroni)
+    standstill.apply(patroni)
     succession.start(patroni)
     Measures(patroni).apply()
     role = Role(patroni)

@@ -112,7 +112,10 @@ async function awaitTakenUp(
           );
           if (running === undefined) return [`${node}: its server does not answer`];
           const own = parseOnce(files[`${node}/node.yml`]!).postgresql.parameters ?? {};
+          // A server knows the parameters of a library only once it has loaded that.
+          const awaitsLibrary = (name: string) => "shared_preload_libraries" in pending && !running.has(name);
           return [...expected]
+            .filter(([name]) => !awaitsLibrary(name))
             .filter(([name, value]) => !(name in pending) && !(name in own) && running.get(name) !== value)
             .map(([name, value]) => `${node}: ${name} is ${running.get(name)}, not ${value}`);
         }),

@@ -40,9 +40,8 @@ export function examineSlots(evidence: Evidence, scope: ScopePlan): Finding[] {
     const node = scope.nodes.find((each) => slotOf(each) === name);
     const who = node === undefined ? `slot ${name}` : "its slot";
     if (status === "lost") {
-      const again = node
-        ? `${docker(evidence.plan, "exec", node)} patronictl reinit --force ${scope.name} ${node}`
-        : beginAnew(evidence, name, primary!);
+      // A node that runs clones itself anew.
+      const again = node ? runUp(evidence.plan) : beginAnew(evidence, name, primary!);
       return fail("slot", `${who} is lost: it missed more than max_slot_wal_keep_size`, again, node);
     }
     const held = `${who} holds back ${formatBytes(Math.max(0, kept ?? 0))} of WAL`;

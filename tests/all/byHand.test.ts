@@ -15,11 +15,13 @@ const reader = { name: "reader", access: "replicate" };
 beforeAll(async () => {
   cluster = await startCluster("async", {
     nodes: [{ name: "pg-1" }],
-    databases: [{ name: "app", extensions: ["pg_cron", "pg_partman"] }],
     roles: [{ name: "analyst", connectionLimit: 1 }, reader],
     slots: [{ name: "reader" }],
     pooling: { port: await freePorts() },
   });
+  // Later, so that a running server has to load a library.
+  cluster.configure({ databases: [{ name: "app", extensions: ["pg_cron", "pg_partman"] }] });
+  await cluster.up();
   app = await cluster.connectionString();
   strings = JSON.parse(await cluster.pulumi("stack", "output", "connectionStrings", "--show-secrets", "--json"));
 });

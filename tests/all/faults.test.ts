@@ -251,12 +251,10 @@ const rounds: readonly Round[] = [
             "select count(pg_logical_emit_message(true, 'fill', repeat('x', 1000000))) from generate_series(1, 16)";
           for (let run = 0; run < 16; run++) await on.sql("primary", fill);
           await on.sql("primary", "checkpoint");
-          await on.container("first").start();
-          await serves(on, "first");
         },
-        found: { "slot first": /its slot is lost/, "replication first": /does not stream/ },
+        found: { "slot first": /its slot is lost/, "container first": /is stopped/ },
         consequences: ["row first"],
-        repair: (on) => reinitialise(on, "first"),
+        repair: (on) => on.cluster.try("up", "--yes"),
       },
     },
   },
