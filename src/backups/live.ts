@@ -11,7 +11,6 @@ import type { Live } from "../health/live.ts";
 import type { Server } from "../health/server.ts";
 import { cloneAnew } from "../nodes/patroni.ts";
 import { archiveSlot } from "../nodes/render/settings.ts";
-import { awaitProof } from "./awaitProof.ts";
 import { refuseUnrestored, unprovenRisk } from "./beforeUp.ts";
 import { type Backup, type FaultCode, readBackups, type ScopeBackups } from "./readBackups.ts";
 
@@ -26,7 +25,6 @@ export const backups: Live = {
   examine: examineBackups,
   ready: refuseUnrestored,
   warn: unprovenRisk,
-  depend: awaitProof,
 };
 
 /** Of a WAL file. */

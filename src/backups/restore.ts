@@ -6,16 +6,19 @@ import { isInteractive, runPulumi } from "../commands/pulumi.ts";
 import { interruptibly } from "../commands/signals.ts";
 import { up } from "../commands/up.ts";
 import { isSpread, nameOn } from "../core/addresses.ts";
-import { named, run } from "../core/command.ts";
+import { run } from "../core/command.ts";
 import type { ClusterPlan } from "../core/plan.ts";
 import { planCluster } from "../core/planCluster.ts";
-import { loadSpecFromFile } from "../core/read/fromFile.ts";
+import { otherVersionOf, versionOf, versions } from "../core/postgres/versions.ts";
+import { loadSpecFromFile, readStackFile } from "../core/read/fromFile.ts";
+import type { ClusterSpec } from "../core/spec.ts";
 import { UserError } from "../core/userError.ts";
 import { containerOf } from "../place/cluster.ts";
 import type { Container } from "../place/container.ts";
 import { type Prepared, prepare } from "../toolchain/prepare.ts";
 import { projectDir } from "../toolchain/project.ts";
 import { pulumi } from "../toolchain/stack.ts";
+import { specOf, withoutOthers, withVersion } from "../upgrade/declare.ts";
 import { discard, exchange, firstNodes, type Leaders, leaders } from "./exchange.ts";
 import { declare, declareRestored, remnants } from "./restoredStack.ts";
 import {
@@ -45,6 +48,8 @@ interface RestoreOptions {
   readonly to?: string;
   /** The backup to begin with; by default the last one before that moment. */
   readonly backup?: string;
+  /** The version of PostgreSQL that clients wrote to at that moment, if there was an upgrade since. */
+  readonly postgres?: number;
   readonly yes?: boolean;
 }
 
@@ -57,23 +62,21 @@ export async function restore(options: RestoreOptions): Promise<number> {
   if (!as === !inPlace)
     throw new UserError("Say where to: --as NEW makes a new stack, --in-place goes back with this one.");
   if (as === stack) throw new UserError("--as names a new stack. To go back with the present one: --in-place.");
-  const source = await loadSpecFromFile(projectDir, stack);
-  if (planCluster(source).scopes.some(({ follows }) => follows))
-    throw new UserError(
-      `Stack ${stack} is being upgraded, and nodes follow for that. End it first: ${named("upgrade")}`,
-    );
+  const present = await loadSpecFromFile(projectDir, stack);
+  const text = declarationThen(present, options);
+  const source = specOf(stack, text);
   if (!source.backups) throw new UserError(`Stack ${stack} has no backups: its \`backups\` are turned off.`);
   // Read once: "an hour ago" is another time later.
   const target = options.to === undefined ? undefined : readTarget(options.to);
   const goal = target ? `back to ${target.text}` : "to the newest state";
   say(`${as ?? stack}: ${goal}`);
   if (!isSpread(source)) await prepare({ docker: "install", baseImage: true });
-  if (as) await declare(stack, as);
+  if (as) await declare(source, text, as);
   const plan = planCluster(await loadSpecFromFile(projectDir, as ?? stack));
   const prepared = await prepare({ pulumi: true, stack: plan.stack });
   const image = await buildImage(prepared, plan);
   const secrets = await secretsOf(prepared, source);
-  await handOverWal(planCluster(source));
+  if (source.postgres === present.postgres) await handOverWal(planCluster(source));
   const led = await leaders(plan);
   const first = await firstNodes(plan, image, led);
   if (inPlace) await discard(plan, image); // of an attempt that was killed
@@ -97,6 +100,24 @@ export async function restore(options: RestoreOptions): Promise<number> {
   // Those that it has are of a server that is no more.
   if (exitCode === 0) for (const stanza of anew) await containerOf(plan, "backup").run(["backup", "forget", stanza]);
   return exitCode;
+}
+
+/** The stack's file, with the nodes of one version: each has backups of its own. */
+function declarationThen(
+  present: ClusterSpec,
+  { stack, inPlace, postgres = versionOf(present) }: RestoreOptions,
+): string {
+  if (!versions.includes(postgres)) throw new UserError(`--postgres takes one of the versions ${versions.join(", ")}.`);
+  if (inPlace && postgres !== versionOf(present))
+    throw new UserError("Backups of another version of PostgreSQL are restored as a new stack: --as NEW");
+  const other = otherVersionOf(present);
+  if (inPlace && other)
+    throw new UserError(
+      `Stack ${stack} is being upgraded. Restore it with --as NEW, or end that first: ${run("upgrade")} --stack ${stack} ${other > postgres ? "--abandon" : "--done"}`,
+    );
+  const written = readStackFile(projectDir, stack);
+  const text = other ? withoutOthers(stack, written) : written;
+  return postgres === versionOf(present) ? text : withVersion(stack, text, postgres);
 }
 
 interface Work extends Restore {

@@ -6,7 +6,7 @@ import { run } from "../core/command.ts";
 import type { ClusterPlan, PortPlan } from "../core/plan.ts";
 import { planCluster } from "../core/planCluster.ts";
 import { loadSpecFromFile } from "../core/read/fromFile.ts";
-import { projectName, stackConfigPath } from "../core/spec.ts";
+import { type ClusterSpec, projectName, stackConfigPath } from "../core/spec.ts";
 import { UserError } from "../core/userError.ts";
 import { refuseUnusable } from "../place/network.ts";
 import { projectDir } from "../toolchain/project.ts";
@@ -24,15 +24,18 @@ export function declareRestored(stack: string, as: string): void {
   writeFileSync(file, text.replace(unrestored(stack, as), `# Restored from the backups of ${stack}.\n`));
 }
 
-/** Writes the new stack's file: the old one with free ports. That of an earlier attempt stays as it is. */
-export async function declare(stack: string, as: string): Promise<void> {
+/** Writes the new stack's file: the old one with free ports. That of an earlier attempt stays as it is, unless it has another version. */
+export async function declare(spec: ClusterSpec, text: string, as: string): Promise<void> {
+  const { stack } = spec;
   const file = join(projectDir, stackConfigPath(as));
   if (existsSync(file)) {
-    if (readFileSync(file, "utf8").includes(unrestored(stack, as))) return;
-    throw new UserError(`There is a stack ${as} already: ${stackConfigPath(as)}. Choose another name for the new one.`);
+    if (!readFileSync(file, "utf8").includes(unrestored(stack, as)))
+      throw new UserError(
+        `There is a stack ${as} already: ${stackConfigPath(as)}. Choose another name for the new one.`,
+      );
+    if ((await loadSpecFromFile(projectDir, as)).postgres === spec.postgres) return;
   }
-  const document = parseDocument(readFileSync(join(projectDir, stackConfigPath(stack)), "utf8"));
-  const spec = await loadSpecFromFile(projectDir, stack);
+  const document = parseDocument(text);
   const plan = planCluster({ ...spec, stack: as });
   const steps = await stepsToFreePorts(plan);
   const later = (port: number) => port + 10 * steps;

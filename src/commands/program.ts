@@ -249,6 +249,11 @@ function createProgram(done: (exitCode: number) => void): Command {
       "--to <moment>",
       'a time ("2026-12-17 10:00", also with a zone), an LSN or the name of a restore point; by default the newest',
     )
+    .option(
+      "--postgres <version>",
+      "with --as: from the backups of that version, for a moment before an upgrade",
+      Number,
+    )
     .option("--backup <label>", "the backup to begin with (default: the last one before that moment)")
     .action(async ({ stack, ...options }) => {
       const { restore } = await import("../backups/restore.ts");

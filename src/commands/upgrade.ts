@@ -168,11 +168,17 @@ async function settle(stack: string): Promise<void> {
 async function end({ stack, abandon = false }: UpgradeOptions): Promise<number> {
   const { plan, text, present, other } = read(stack);
   if (abandon !== other! > present) throw new UserError(`Nothing was changed. ${whatNext(stack)}`);
-  const leaving = plan.scopes.filter(({ follows }) => follows).flatMap(({ nodes }) => nodes);
+  const scopes = plan.scopes.filter(({ follows }) => follows);
+  const leaving = scopes.flatMap(({ nodes }) => nodes);
   write(stack, withoutOthers(stack, text), `without ${leaving.join(", ")}`);
   const code = await apply(stack);
   if (code !== 0) return code;
   const removals = leaving.map((name) => `${containerOf(plan, name).typed("volume rm")}-data`);
   say(`Their data is still there. If nobody needs it: ${removals.join("; ")}`);
+  if (!plan.backups) return 0;
+  const forget = scopes.map(({ stanza }) => `${containerOf(plan, "backup").typed("exec")} backup forget ${stanza}`);
+  say(
+    `So are their backups, for \`restore --postgres ${other}\`. In ${plan.backups.days} days, nobody needs those: ${forget.join("; ")}`,
+  );
   return 0;
 }

@@ -28,7 +28,7 @@ export function planCluster(spec: ClusterSpec): ClusterPlan {
     const own = nodes.filter(({ scope }) => scope === name).map((node) => node.name);
     const follows = followedBy(spec, name);
     const settings = renderSettings(
-      withOrigins(settingsOf(spec, name), nodes.find(({ scope }) => scope === name)!),
+      forVersion(settingsOf(spec, name), nodes.find(({ scope }) => scope === name)!),
       stanza,
     );
     return { name, nodes: own, stanza, settings, ...(follows && { follows }) };
@@ -109,12 +109,18 @@ function settingsOf(spec: ClusterSpec, scope: string): ClusterSpec {
   return hasStandbys ? { ...spec, mode: "quorum", synchronous: { number: 1, dataDurability: "preferred" } } : spec;
 }
 
-/** Since version 18, subscriptions have a second limit, which a stack file that has to suit 17 as well can't raise. */
-function withOrigins(spec: ClusterSpec, node: NodePlan): ClusterSpec {
-  const limit = findParameter(node, "max_active_replication_origins");
+/** With what a version needs, and a stack file that has to suit another one as well can't say. */
+function forVersion(spec: ClusterSpec, node: NodePlan): ClusterSpec {
+  // Since 18, subscriptions have a second limit.
+  const origins = findParameter(node, "max_active_replication_origins");
   const workers = spec.parameters.max_logical_replication_workers ?? "0";
-  if (!limit || Number(workers) <= Number(limit.boot)) return spec;
-  return { ...spec, parameters: { [limit.name]: workers, ...spec.parameters } };
+  // Patroni has a default of its own, which gives half as many locks since 19.
+  const locks = findParameter(node, "max_locks_per_transaction")!;
+  const needed = {
+    ...(origins && Number(workers) > Number(origins.boot) && { [origins.name]: workers }),
+    ...(locks.boot !== "64" && { [locks.name]: locks.boot }),
+  };
+  return { ...spec, parameters: { ...needed, ...spec.parameters } };
 }
 
 /** The proxy's first port inside the network for a subscriber. */

@@ -20,8 +20,6 @@ export interface Live {
   warn?(plan: ClusterPlan, changes: Changes): Promise<readonly string[]>;
   /** For an edit that `up` refuses: the way that there is for it; in a preview, with what that costs. */
   instead?(before: Declared, declared: Declared, isPreview: boolean): Promise<string | undefined>;
-  /** Before clients write to other nodes, which a Patroni cluster of that name has: waits until they are as safe there. */
-  depend?(plan: ClusterPlan, scope: string, tell: (detail: string) => void): Promise<void>;
   /** 5. `up` brings each leader to what is declared, and `verify` says what of that would be needed: see `Mend`. */
   settle?(leader: Leader, mend: Mend): Promise<void>;
 }

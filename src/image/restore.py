@@ -44,6 +44,7 @@ def restore_server(stanza: str, data: str, options: list[str], say: Say) -> str 
     try:
         server, reached = restore_to_target(stanza, data, options, say)
         try:
+            refuse_follower()
             leave_publishers()
             known = ask("postgres", "select oid from pg_tablespace")
         finally:
@@ -145,7 +146,7 @@ def find_backup(
     raise NoBackup(
         f"the backup {label} does not lead to that moment: `backups` lists those that there are"
         if label
-        else "there is no backup from before that moment: `backups` says since when there are"
+        else "there is no backup from before that moment: `backups` says since when there are. Before an upgrade: --postgres"
     )
 
 
@@ -169,6 +170,14 @@ def restore(stanza: str, data: str, options: list[str], say: Say) -> Server:
     done = r"^((restore_command|recovery_target\w*|archive_mode)\b|# Recovery).*\n?"
     write_text(settings, re.sub(done, "", read_text(settings), flags=re.MULTILINE))
     return server
+
+
+def refuse_follower() -> None:
+    """Nodes of an upgrade that only follow lack sequences and large objects, and at first all rows."""
+    if ask("postgres", "select current_setting('postgres_cluster.entrance', true)") == ["closed"]:
+        raise Failure(
+            "at that moment, clients wrote to another version of PostgreSQL: name that with --postgres, or another moment with --to"
+        )
 
 
 def leave_publishers() -> None:

@@ -43,7 +43,7 @@ select jsonb_build_object(
   'owner', datdba::regrole::text,
   'foreign', ${list(`select jsonb_build_object('name', c.oid::regclass::text, 'owner', relowner::regrole::text) from pg_class c
     where relkind in ('r', 'p', 'v', 'm', 'f') and c.oid >= 16384 and not pg_has_role(datdba, relowner, 'usage')
-      and relnamespace::regnamespace::text !~ '^(pg_|postgres_cluster$)' and not exists (select from pg_depend
+      and relnamespace::regnamespace::text !~ '^(pg_|postgres_cluster(_upgrade)?$)' and not exists (select from pg_depend
         where classid = 'pg_class'::regclass and objid = c.oid and deptype = 'e')`)},
   'outdated', coalesce(datcollversion <> pg_database_collation_actual_version(oid), false),
   'collations', ${list(`select jsonb_build_object('name', format('%s.%I', collnamespace::regnamespace, collname),

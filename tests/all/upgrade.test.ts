@@ -1,3 +1,4 @@
+import { execSync } from "node:child_process";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { paths } from "../../src/core/paths.ts";
 import { ThrowAwayContainer } from "../../src/place/throwAway.ts";
@@ -19,6 +20,9 @@ import {
 let cluster: TestCluster;
 let pooled: string;
 let consumer: ThrowAwayContainer | undefined;
+/** While clients wrote to 17, and 18 followed. */
+let earlier: string;
+let saidAtTheEnd: string;
 const sorted = "Zürich's";
 const patiently = { timeout: 60_000, interval: 500 };
 
@@ -77,6 +81,7 @@ test("nodes with 18 follow, also through a failover on either side", async () =>
   expect(await whileWriting(pooled, () => cluster.run("upgrade", "--to", "18"))).toEqual([]);
   expect(await versionAt(pooled)).toBe(17);
   expect(await refusalOf(cluster, "upgrade", "--finish")).toContain("Nobody reads from slot reader");
+  earlier = new Date().toISOString();
   await psql(cluster, "create role consumer login replication password 'reads'");
   const { name: stack, plan } = cluster;
   const image = (await cluster.container("pg-1").inspect())!.Image;
@@ -140,7 +145,10 @@ test.each([
 
 test("the former nodes go, and nothing of the upgrade stays", async () => {
   const before = await state();
-  expect(await whileWriting(pooled, () => cluster.run("upgrade", "--done"))).toEqual([]);
+  const done = async () => {
+    saidAtTheEnd = (await cluster.run("upgrade", "--done")).stderr;
+  };
+  expect(await whileWriting(pooled, done)).toEqual([]);
   expect((await cluster.run("status")).stdout).not.toMatch(/pg-1|pg-2/);
   expect(await state()).toBe(before);
   const left = `select nspname from pg_namespace where nspname ~ 'upgrade' union all select rolname from pg_roles where rolname ~ 'upgrade|copy'
@@ -148,4 +156,18 @@ test("the former nodes go, and nothing of the upgrade stays", async () => {
     union all select evtname from pg_event_trigger where evtname ~ 'upgrade' union all select relname from pg_class where relreplident = 'f'`;
   expect(await psql(cluster, left)).toBe("");
   await cluster.pulumi("preview", "--expect-no-changes");
+});
+
+test("a moment before is restored from the backups of 17, until those are removed", async () => {
+  const copy = `${cluster.name}-before`;
+  const options = ["--as", copy, "--to", earlier];
+  expect(await refusalOf(cluster, "restore", ...options)).toContain("clients wrote to another version");
+  await cluster.run("restore", ...options, "--postgres", "17");
+  const asked = "select split_part(version(), '.', 1), count(*), to_regnamespace('postgres_cluster_upgrade') from item";
+  expect(execSync(`docker exec ${copy}-pg-3 psql -XAt app -c "${asked}"`).toString().trim()).toBe(
+    "PostgreSQL 17|2000|",
+  );
+  execSync(/docker exec .* backup forget .*/.exec(saidAtTheEnd)![0]);
+  const kept = await cluster.shell("backup", `find ${paths.repositoryFolder}/backup -name backup.info`);
+  expect(kept.trim()).toBe(`${paths.repositoryFolder}/backup/${cluster.name}.v18/backup.info`);
 });
