@@ -6,13 +6,15 @@ import pg from "pg";
 import { UserError } from "../core/userError.ts";
 import type { Container } from "../place/container.ts";
 import { Shell } from "../place/shell.ts";
-import { ThrowAwayContainer } from "../place/throwAway.ts";
+import { type Errand, ThrowAwayContainer } from "../place/throwAway.ts";
 import { type Conninfo, files, renderPassword, renderService } from "./conninfo.ts";
 
 /** The two databases, as libpq finds them in the container: `service=source`. */
 export type Side = "source" | "target";
 
 const folder = "/run/postgresql"; // in memory
+
+export const shared = "/var/lib/postgresql";
 
 /** How many tables are copied at a time. */
 export const jobsOn = async (engine: Docker): Promise<number> => Math.min(8, Math.max(2, (await engine.info()).NCPU));
@@ -28,16 +30,30 @@ const settings =
 export class Toolbox implements AsyncDisposable {
   readonly container: Container;
   private readonly errand: ThrowAwayContainer;
+  private readonly how: Errand;
   private ending: Promise<unknown> | undefined;
 
-  private constructor(errand: ThrowAwayContainer) {
+  private constructor(errand: ThrowAwayContainer, how: Errand) {
+    this.how = how;
     this.errand = errand;
     this.container = errand.container;
   }
 
   /** In the network `host`, it reaches what its user reaches from that machine. */
   static async open(stack: string, image: string, network: string, engine: Docker): Promise<Toolbox> {
-    return new Toolbox(await ThrowAwayContainer.start({ stack, purpose: "import", image, network }, engine));
+    const how = { stack, purpose: "import", image, network };
+    return new Toolbox(await ThrowAwayContainer.start({ ...how, scratch: shared }, engine), how);
+  }
+
+  /** The programs of another image, with the same addresses, and the same folder `shared`. */
+  async withProgramsOf(image: string): Promise<Toolbox> {
+    const how = { ...this.how, image, beside: this.container.name };
+    const other = new Toolbox(await ThrowAwayContainer.start(how, this.container.engine), how);
+    await other.run(
+      `printf %s "$1" | base64 -d | tar -C ${folder} -x`,
+      await this.run(`cd ${folder} && tar -c * | base64`),
+    );
+    return other;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -6,7 +6,7 @@ import { Container, isStatus, unlessAbsent } from "./container.ts";
 import { engineAt } from "./engineAt.ts";
 import { Shell, shellProgram } from "./shell.ts";
 
-interface Errand {
+export interface Errand {
   readonly stack: string;
   /** Its purpose, as part of the container's name. */
   readonly purpose: string;
@@ -16,6 +16,8 @@ interface Errand {
   readonly volumes?: Readonly<Record<string, string>>;
   /** Where it has a volume that ends with it. */
   readonly scratch?: string;
+  /** Another container, whose volumes it has as well. */
+  readonly beside?: string;
   /** Only where it has to reach somebody: `bridge`, or the cluster's network. */
   readonly network?: string;
   /** Runs as root, with no right but to give files to somebody. */
@@ -42,7 +44,7 @@ export class ThrowAwayContainer implements AsyncDisposable {
   }
 
   static async start(errand: Errand, engine: Docker = engineAt()): Promise<ThrowAwayContainer> {
-    const { stack, purpose, image, volumes = {}, scratch, limits, network, chown } = errand;
+    const { stack, purpose, image, volumes = {}, scratch, beside, limits, network, chown } = errand;
     await removeNeverStarted(stack, engine);
     const name = `${stack}-${purpose}-${randomUUID().slice(0, 8)}`;
     const handle = await engine.createContainer({
@@ -64,6 +66,7 @@ export class ThrowAwayContainer implements AsyncDisposable {
         SecurityOpt: ["no-new-privileges:true"],
         ...(limits && { Memory: limits.memory, MemorySwap: limits.memory, ShmSize: limits.shmSize }),
         Binds: Object.entries(volumes).map(([path, volume]) => volume.replace(/^([^:]*)/, `$1:${path}`)),
+        ...(beside && { VolumesFrom: [beside] }),
         Tmpfs: { "/run/postgresql": "uid=999,gid=999,mode=0770" },
       },
     });

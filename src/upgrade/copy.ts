@@ -1,6 +1,6 @@
 import pg from "pg";
 import { formatBytes } from "../core/units.ts";
-import { jobsOn, type Toolbox, watching } from "../importing/toolbox.ts";
+import { jobsOn, shared, type Toolbox, watching } from "../importing/toolbox.ts";
 import { upgrader } from "../nodes/render/patroni.ts";
 import { type Both, carryTables, configured } from "./unsent.ts";
 
@@ -9,32 +9,34 @@ export const asUpgrader = ` user=${upgrader}`;
 
 type Update = (detail: string) => void;
 
-/** Reads the toolbox's source, as a snapshot has it, or as it is now. */
+/** Reads the toolbox's source, as a snapshot has it, or as it is now. By its own pg_dump: one of an older day does not know all that it has. */
 export async function dump({ from, database }: Both, tools: Toolbox, update: Update, snapshot?: string): Promise<void> {
-  const script = `rm -rf /tmp/dump; pg_dump -d "service=source${asUpgrader}" --format=directory --compress=lz4 --no-sync -f /tmp/dump \\
+  const script = `rm -rf ${shared}/dump; pg_dump -d "service=source${asUpgrader}" --format=directory --compress=lz4 --no-sync -f ${shared}/dump \\
     --no-subscriptions "$@"`;
   const apart = await from.values(`select '--exclude-table-data=' || relation from (${configured}) tables`, database);
-  const measure = async () => `${formatBytes(Number.parseInt(await tools.run("du -sb /tmp/dump"), 10))} compressed`;
+  const measure = async () =>
+    `${formatBytes(Number.parseInt(await tools.run(`du -sb ${shared}/dump`), 10))} compressed`;
   const jobs = await jobsOn(tools.container.engine);
+  await using own = await tools.withProgramsOf((await from.container.inspect())!.Image);
   await watching(measure, update, () =>
-    tools.run(script, `--jobs=${jobs}`, ...apart, ...(snapshot ? [`--snapshot=${snapshot}`] : [])),
+    own.run(script, `--jobs=${jobs}`, ...apart, ...(snapshot ? [`--snapshot=${snapshot}`] : [])),
   );
 }
 
-const restoring = "pg_restore --exit-on-error --no-tablespaces /tmp/dump";
+const restoring = `pg_restore --exit-on-error --no-tablespaces ${shared}/dump`;
 
 /**
  * Rows are written by who is no superuser, since a check or a generated column calls functions of its table's owner. Rights come after
  * them, and may then keep him from those functions.
  */
-const first = `set -e; cd /tmp
+const first = `set -e; cd ${shared}
 entry='^[0-9]+; [0-9]+ [0-9]+'
 pg_restore --list dump > all
 pg_restore --list --section=pre-data dump | sed -E "/$entry (DEFAULT )?ACL /d" > first
 sed -En "/^[0-9]+; 0 [0-9]+ TABLE DATA /p" all > rows
 cat first rows | awk 'NR == FNR { done[$1]; next } !($1 in done)' - all > last
 ${restoring} -L first --role=postgres -d "service=target${asUpgrader}" --transaction-size=200`;
-const rest = `set -e; cd /tmp
+const rest = `set -e; cd ${shared}
 ${restoring} -L rows -d service=target --jobs="$1"
 ${restoring} -L last --role=postgres -d "service=target${asUpgrader}" --jobs="$1"
 rm -r dump`;
