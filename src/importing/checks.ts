@@ -50,7 +50,8 @@ export async function readSource(tools: Toolbox): Promise<Source> {
       `The source is PostgreSQL ${Math.floor(first.number / 10_000)}. 12 and newer can be imported. An older one can be dumped: pg_dump -Fc -f old.dump, and --from old.dump`,
     );
   const newest = await newestReadable(tools);
-  if (first.number >= (newest + 1) * 10_000) throw new NewerSource(Math.floor(first.number / 10_000), newest);
+  if (first.number >= (newest + 1) * 10_000 || (await isOfLaterDay(tools)))
+    throw new NewerSource(Math.floor(first.number / 10_000), newest);
   return tools.row<Source>(
     "source",
     `select pg_database_size(oid) as size,
@@ -65,6 +66,15 @@ export async function readSource(tools: Toolbox): Promise<Source> {
           union all select 'subscription ' || subname from pg_subscription where subdbid = d.oid) x(what)) as "leftOut"
      from pg_database d where datname = current_database()`,
   );
+}
+
+/** Newer minor versions keep an option with each column that an earlier pg_dump, even of a higher version, takes for a user's. */
+async function isOfLaterDay(tools: Toolbox): Promise<boolean> {
+  const has = await tools.text(
+    "source",
+    "select exists (select from pg_attribute where attoptions::text ~ 'pg_attver=')",
+  );
+  return has === "t" && (await tools.run('grep -c pg_attver "$(command -v pg_dump)" || true')) === "0";
 }
 
 /** The newest major version that this cluster's pg_dump reads: its own. */

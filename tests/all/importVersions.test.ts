@@ -2,28 +2,27 @@ import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import Docker from "dockerode";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { formerVersion, versions } from "../../src/core/postgres/versions.ts";
 import { buildImage, imageOf } from "../../src/place/buildImage.ts";
-import { freePorts, startCluster, type TestCluster } from "../integration/support/cluster.ts";
+import { freePorts, startCluster } from "../integration/support/cluster.ts";
 import { provideDebian } from "../integration/support/newerDebian.ts";
 import { query } from "../integration/support/query.ts";
-
-let cluster: TestCluster;
-beforeAll(async () => {
-  cluster = await startCluster("async", { nodes: [{ name: "pg-1" }], backups: { enabled: false } });
-});
-afterAll(() => cluster?.[Symbol.asyncDispose]());
 
 const docker = (...args: string[]) => execFileSync("docker", args, { maxBuffer: 2 ** 28 });
 
 const server = `initdb -U shop --auth=trust && echo 'host all all all trust' >> "$PGDATA/pg_hba.conf" &&
   echo 'create database shop' | postgres --single postgres && exec postgres -c listen_addresses=* -c wal_level=logical`;
 
-test.each(versions.filter((each) => each > formerVersion))(
-  "PostgreSQL %i moves into an older one: a server, its dumps, its volume",
-  async (version) => {
-    await provideDebian(version);
+test.each(versions.map((each) => [each, each === formerVersion ? each + 1 : formerVersion]))(
+  "PostgreSQL %i moves into %i: a server, its dumps, its volume",
+  async (version, postgres) => {
+    for (const each of [version, postgres]) await provideDebian(each);
+    await using cluster = await startCluster("async", {
+      postgres,
+      nodes: [{ name: "pg-1" }],
+      backups: { enabled: false },
+    });
     const image = imageOf({ stack: cluster.name, postgres: version });
     await buildImage(new Docker(), image, () => {});
     const [name, port] = [`${cluster.name}-former-${version}`, await freePorts()];
