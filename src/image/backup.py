@@ -141,7 +141,8 @@ def ended_conflict(stanza: str) -> owner.Conflict | None:
 
 def remove(stanza: str) -> None:
     """All that the repository has of it; pgBackRest demands that nobody can write there meanwhile."""
-    pgbackrest(stanza, "stanza-delete", "--force")
+    # It asks where the data is, also of nodes that are no more, as after an upgrade.
+    pgbackrest(stanza, "stanza-delete", "--force", "--pg1-path=/var/lib/postgresql/data")
     pgbackrest(stanza, "start")
 
 
