@@ -71,13 +71,12 @@ export async function pauseContestants(resources: AsyncDisposableStack): Promise
   });
 }
 
-const byHand = `set -o pipefail; createdb hand; pg_dump --format=custom --compress=0 --schema=public -d "$0" | pg_restore --clean --if-exists -d hand`;
+const byHand = `set -o pipefail; psql -d "$0 dbname=postgres" -c 'create database hand'
+pg_dump --format=custom --compress=0 --table='public.*' app | pg_restore -d "$0"`;
 
 export async function copyContestants(resources: AsyncDisposableStack): Promise<readonly Run[]> {
   const cluster = await filled(resources, 1e9);
-  const source = await withPairs(cluster.plan, async ([pair]) =>
-    renderConninfo(pair!.from.conninfo(database, upgrader)),
-  );
+  const address = await withPairs(cluster.plan, async ([pair]) => renderConninfo(pair!.to.conninfo("hand", upgrader)));
   const target = await leaderOf(cluster, "followers");
   const into = (name: string, made: string, work: () => Promise<unknown>) => async () => {
     await rest(cluster);
@@ -86,10 +85,10 @@ export async function copyContestants(resources: AsyncDisposableStack): Promise<
     await cluster.sql(target, `drop database ${made} with (force)`);
     return { [name]: taken };
   };
-  const typed = ["env", "PGOPTIONS=-c default_transaction_read_only=off", "bash", "-ec", byHand, source];
+  const source = cluster.container(await leaderOf(cluster));
   return [
     into("npm run upgrade", database, () => copy(cluster)),
-    into("pg_dump | pg_restore", "hand", () => cluster.container(target).run(typed)),
+    into("pg_dump | pg_restore", "hand", () => source.run(["bash", "-ec", byHand, address])),
   ];
 }
 
