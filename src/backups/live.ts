@@ -12,6 +12,7 @@ import type { Server } from "../health/server.ts";
 import { cloneAnew } from "../nodes/patroni.ts";
 import { archiveSlot } from "../nodes/render/settings.ts";
 import { refuseUnrestored, unprovenRisk } from "./beforeUp.ts";
+import { borrowCopy, expectOthers, haveProven } from "./forUpgrades.ts";
 import { type Backup, type FaultCode, readBackups, type ScopeBackups } from "./readBackups.ts";
 
 declare module "../health/evidence.ts" {
@@ -21,6 +22,9 @@ declare module "../health/evidence.ts" {
 }
 
 export const backups: Live = {
+  depend: haveProven,
+  lend: borrowCopy,
+  settle: expectOthers,
   look: async (plan) => ({ backups: await readBackups(plan).catch(noAnswer) }),
   examine: examineBackups,
   ready: refuseUnrestored,

@@ -3,6 +3,7 @@ import type { Changes, Declared } from "../core/changes/change.ts";
 import type { ClusterPlan, ScopePlan } from "../core/plan.ts";
 import type { Container } from "../place/container.ts";
 import type { Connections } from "../place/sql.ts";
+import type { ThrowAwayContainer } from "../place/throwAway.ts";
 import type { Evidence } from "./evidence.ts";
 import type { Finding, Proof } from "./finding.ts";
 
@@ -20,6 +21,10 @@ export interface Live {
   warn?(plan: ClusterPlan, changes: Changes): Promise<readonly string[]>;
   /** For an edit that `up` refuses: the way that there is for it; in a preview, with what that costs. */
   instead?(before: Declared, declared: Declared, isPreview: boolean): Promise<string | undefined>;
+  /** Before clients write to other nodes, which got their data `since` (ms since the epoch): waits until they are as safe there. */
+  depend?(plan: ClusterPlan, scope: ScopePlan, since: number, tell: (detail: string) => void): Promise<void>;
+  /** A container with what these nodes have, where a node has its data, to try something on. */
+  lend?(plan: ClusterPlan, scope: ScopePlan, tell: (detail: string) => void): Promise<ThrowAwayContainer>;
   /** 5. `up` brings each leader to what is declared, and `verify` says what of that would be needed: see `Mend`. */
   settle?(leader: Leader, mend: Mend): Promise<void>;
 }

@@ -1,5 +1,4 @@
 import { say } from "../apply/environment.ts";
-import { expectOthers } from "../backups/borrow.ts";
 import { run } from "../core/command.ts";
 import type { ClusterPlan, ScopePlan } from "../core/plan.ts";
 import { otherVersionOf, versionOf } from "../core/postgres/versions.ts";
@@ -88,8 +87,7 @@ async function settle({ plan, scope, container, ask }: Leader, mend: Mend): Prom
     throw new UserError(
       `Clients ${scope.follows ? "reach" : "don't reach"} ${scope.nodes.join(", ")}, and the stack's file says otherwise. What to do: ${goOn(plan)}`,
     );
-  if (scope.follows && !entrance)
-    await mend("closed to clients", () => expectOthers(plan, scope).then(() => ask(close)));
+  if (scope.follows && !entrance) await mend("closed to clients", () => ask(close));
   if (plan.scopes.some(({ follows }) => follows)) return;
   const { rowCount } = await ask((client) => client.query(`select from pg_roles where rolname = '${upgrader}'`));
   if (rowCount === 0) return;

@@ -1,8 +1,8 @@
-import { borrowCopy } from "../backups/borrow.ts";
 import { paths } from "../core/paths.ts";
 import { formatBytes } from "../core/units.ts";
 import { UserError } from "../core/userError.ts";
 import { Toolbox } from "../importing/toolbox.ts";
+import { live as capabilities } from "../live.ts";
 import { copier } from "../nodes/render/patroni.ts";
 import { ThrowAwayContainer } from "../place/throwAway.ts";
 import type { Progress } from "../toolchain/run.ts";
@@ -41,7 +41,7 @@ export async function rehearse(live: Side, version: number, image: string, progr
   const { plan, scope } = live;
   const { stack } = plan;
   await using restored = await progress.step("Rehearsal: restoring the newest backup", (update) =>
-    borrowCopy(plan, scope, update),
+    capabilities.find(({ lend }) => lend)!.lend!(plan, scope, update),
   );
   const { engine, name } = restored.container;
   const network = `container:${name}`;

@@ -1,8 +1,8 @@
-import { haveProven } from "../backups/borrow.ts";
 import { run } from "../core/command.ts";
 import { paths } from "../core/paths.ts";
 import { type ClusterPlan, isEntrance, withRole } from "../core/plan.ts";
 import { UserError } from "../core/userError.ts";
+import { live } from "../live.ts";
 import { awaitCopies } from "../nodes/copiedSlots.ts";
 import { Patroni } from "../nodes/patroni.ts";
 import { containerOf } from "../place/cluster.ts";
@@ -91,7 +91,7 @@ async function proveBackups(pairs: readonly Pair[], progress: Progress): Promise
   for (const { to } of pairs) {
     const { copied = 0 } = await notesOf(await to.client());
     await progress.step(`Proving a backup of ${to.scope.nodes.join(", ")}`, (update) =>
-      haveProven(to.plan, to.scope, Number(copied), update),
+      Promise.all(live.map(({ depend }) => depend?.(to.plan, to.scope, Number(copied), update))),
     );
   }
 }

@@ -1,7 +1,9 @@
 import { paths } from "../core/paths.ts";
 import { type ClusterPlan, planOf, type ScopePlan } from "../core/plan.ts";
+import type { Leader, Mend } from "../health/live.ts";
 import { containerOf } from "../place/cluster.ts";
 import { ThrowAwayContainer } from "../place/throwAway.ts";
+import { notesOf } from "../upgrade/entrance.ts";
 import { keeperFor } from "./capability.ts";
 import { readBackups } from "./readBackups.ts";
 
@@ -17,8 +19,11 @@ export async function haveProven(plan: ClusterPlan, scope: ScopePlan, since: num
 }
 
 /** New nodes write under a name that others may have had, whose backups stay for their time. */
-export async function expectOthers(plan: ClusterPlan, { name, stanza }: ScopePlan): Promise<void> {
-  if (plan.backups) await containerOf(plan, keeperFor(plan, name)).run(["backup", "renew", stanza]);
+export async function expectOthers({ plan, scope, ask }: Leader, mend: Mend): Promise<void> {
+  if (!plan.backups || !scope.follows || (await ask(notesOf)).entrance) return;
+  await mend("a place for its backups", () =>
+    containerOf(plan, keeperFor(plan, scope.name)).run(["backup", "renew", scope.stanza]),
+  );
 }
 
 /** A container with the newest state of those nodes where a node has its data, from their backups, and no way to them afterwards. */
