@@ -57,10 +57,14 @@ export interface Table extends Item {
   readonly hashes: string;
 }
 
+/** To make text of them takes longest. Their hashes are the same in all versions, since partitions depend on that. */
+const hashedAsTheyAre = "'{int2,int4,int8,bool,date,timestamp,timestamptz,uuid,bytea}'::regtype[]";
+
 /** Those whose changes are sent. Columns go by their names: inherited ones may have another order in a copy. */
 export async function sentTables(tools: Toolbox, snapshot: string): Promise<readonly Table[]> {
   const query = `select relation::text as name, coalesce(pg_table_size(relation), 0) as size, ${searchPath} as path,
-      (select string_agg(quote_ident(attname), ', ' order by attname) from pg_attribute
+      (select string_agg(quote_ident(attname) || case when atttypid = any(${hashedAsTheyAre}) then '' else '::pg_catalog.text collate pg_catalog."C"' end,
+          ', ' order by attname) from pg_attribute
         where attrelid = relation and attnum > 0 and not attisdropped) as columns
     from ${schema}.tables where is_sent order by size desc`;
   const said = await tools.text(
@@ -68,7 +72,8 @@ export async function sentTables(tools: Toolbox, snapshot: string): Promise<read
     `begin isolation level repeatable read; set transaction snapshot '${snapshot}'; select coalesce(json_agg(q), '[]') from (${query}) q`,
   );
   return JSON.parse(said).map(({ columns, ...table }: Item & { columns: string | null }) => {
-    const hashes = `(select pg_catalog.hashtextextended(row(${columns ?? ""})::pg_catalog.text collate pg_catalog."C", 0) as hash from only ${table.name}`;
+    // Twice: the sum of the first would not change if two rows exchanged a value.
+    const hashes = `(select pg_catalog.hashint8extended(pg_catalog.hash_record_extended(row(${columns ?? ""}), 0), 0) as hash from only ${table.name}`;
     return {
       ...table,
       hashes: `${hashes} offset 0) hashes`,
