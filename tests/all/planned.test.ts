@@ -81,12 +81,12 @@ test("another node leads, and nothing is lost without a word", async () => {
   await until(copied, { timeout: 120_000, interval: 2_000, onTimeout: () => new Error("the slot is not copied") });
   await cluster.sql(first, "insert into orders values (2)", "app");
 
-  // The former leader can't stop before its standby has everything, which takes longer than Patroni waits.
-  const [receiver] = await cluster.sql<{ pid: number }>(
-    other(first),
-    "select pid from pg_stat_activity where backend_type = 'walreceiver'",
+  // The former leader can't stop before all its processes have, which takes longer than Patroni waits.
+  const [slow] = await cluster.sql<{ pid: number }>(
+    first,
+    "select pid from pg_stat_activity where backend_type = 'autovacuum launcher'",
   );
-  await cluster.shell(other(first), `kill -STOP ${receiver!.pid}`);
+  await cluster.shell(first, `kill -STOP ${slow!.pid}`);
   const switched = cluster.try("switchover");
   const demoted = async () => /demoting myself/.test(await cluster.container(first).logTail(20)) || undefined;
   const ended = switched.then(({ stdout, stderr }) => {
@@ -95,7 +95,7 @@ test("another node leads, and nothing is lost without a word", async () => {
   const onTimeout = async () => new Error(`it does not hand over:\n${await cluster.container(first).logTail(60)}`);
   await Promise.race([until(demoted, { timeout: 150_000, onTimeout }), ended]);
   ended.catch(() => {});
-  await cluster.shell(other(first), `sleep 30; kill -CONT ${receiver!.pid}`);
+  await cluster.shell(first, `sleep 30; kill -CONT ${slow!.pid}`);
   expect((await switched).stderr).toContain(`${first} has not stopped yet`);
   expect((await switched).exitCode, (await switched).stderr).toBe(0);
   expect(await cluster.primary()).toBe(other(first));
