@@ -40,5 +40,6 @@ const listed = () =>
   docker.listImages().catch((error) => (error.statusCode === 500 ? undefined : Promise.reject(error)));
 const images = await until(listed, { timeout: 30_000, onTimeout: () => new Error("the Engine does not list images") });
 const tags = images.flatMap(({ RepoTags }) => RepoTags ?? []);
-await Promise.all(tags.filter((tag) => tag.includes(`-${stack}`)).map((tag) => docker.getImage(tag).remove()));
+// One after the other: two may be names of one image.
+for (const tag of tags.filter((each) => each.includes(`-${stack}`))) await docker.getImage(tag).remove();
 rmSync(directory, { recursive: true, force: true });
