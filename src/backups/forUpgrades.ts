@@ -26,7 +26,7 @@ export async function expectOthers({ plan, scope, ask }: Leader, mend: Mend): Pr
   );
 }
 
-/** A container with the newest state of those nodes where a node has its data, from their backups, and no way to them afterwards. */
+/** A container with the newest state of those nodes where a node has its data, from their backups. Their secrets are gone by then. */
 export async function borrowCopy(plan: ClusterPlan, scope: ScopePlan, tell: Tell): Promise<ThrowAwayContainer> {
   await haveProven(plan, scope, 0, tell);
   const { name, keeps, folder } = planOf(plan, keeperFor(plan, scope.name));

@@ -156,13 +156,7 @@ export function examineSuccession({ plan, arbiter, containers, successions = {} 
   });
 }
 
-const etcdctl = [
-  "etcdctl",
-  `--cacert=${paths.ca}`,
-  `--cert=${paths.certificate}`,
-  `--key=${paths.certificate}`,
-  "member",
-];
+export const etcdctl = ["etcdctl", `--cacert=${paths.ca}`, `--cert=${paths.certificate}`, `--key=${paths.certificate}`];
 
 /** Succeeds if etcd answers there. */
 const answers = `curl -s -o /dev/null --max-time 3 --cacert ${paths.ca} --cert ${paths.certificate} "$0/health"`;
@@ -177,14 +171,14 @@ export async function forgetArbiters(plan: ClusterPlan, mend: Mend): Promise<voi
   const declared = arbiters.map((each) => `https://${hostAndPort(reach(plan.hosts, each, "peers"))}`);
   for (const { name } of arbiters) {
     const container = containerOf(plan, name);
-    const listed = await container.exec([...etcdctl, "list"]).catch(unlessEnded);
+    const listed = await container.exec([...etcdctl, "member", "list"]).catch(unlessEnded);
     if (listed?.exitCode !== 0) continue;
     const members = listed.stdout.trimEnd().split("\n");
     for (const [id, , itsName, peer, client] of members.map((line) => line.split(", "))) {
       if (declared.includes(peer!)) continue;
       if (client && (await container.exec(["sh", "-c", answers, client])).exitCode === 0) continue;
       const who = itsName || "one that never started";
-      await mend(`etcd without ${who}`, () => container.run([...etcdctl, "remove", id!]));
+      await mend(`etcd without ${who}`, () => container.run([...etcdctl, "member", "remove", id!]));
     }
     return;
   }

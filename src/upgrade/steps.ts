@@ -1,8 +1,8 @@
 import { run } from "../core/command.ts";
-import { paths } from "../core/paths.ts";
 import { type ClusterPlan, isEntrance, withRole } from "../core/plan.ts";
 import { UserError } from "../core/userError.ts";
 import { live } from "../live.ts";
+import { etcdctl } from "../nodes/arbiter.ts";
 import { awaitCopies } from "../nodes/copiedSlots.ts";
 import { Patroni } from "../nodes/patroni.ts";
 import { containerOf } from "../place/cluster.ts";
@@ -29,8 +29,7 @@ export async function withPairs<T>(plan: ClusterPlan, work: (pairs: readonly Pai
 export async function forgetFormer(plan: ClusterPlan): Promise<void> {
   const scopes = plan.scopes.filter(({ follows }) => follows);
   const arbiter = containerOf(plan, withRole(plan, "arbiter")[0]!.name);
-  const tls = [`--cacert=${paths.ca}`, `--cert=${paths.certificate}`, `--key=${paths.certificate}`];
-  for (const { name } of scopes) await arbiter.run(["etcdctl", ...tls, "del", "--prefix", `/service/${name}/`]);
+  for (const { name } of scopes) await arbiter.run([...etcdctl, "del", "--prefix", `/service/${name}/`]);
 }
 
 /** Whether a move of the writes has not come to its end. Asks only those whom the stack's file gives the clients. */
