@@ -26,7 +26,6 @@ from patroni.exceptions import DCSError
 from patroni.postgresql import Postgresql, postmaster
 from patroni.postgresql.config import ConfigHandler
 from patroni.postgresql.rewind import Rewind
-from patroni.postgresql.slots import SlotsHandler
 from patroni.postgresql.sync import SyncHandler, parse_sync_standby_names
 from patroni.request import PatroniRequest
 from patroni.utils import polling_loop
@@ -35,6 +34,7 @@ from replacing import expect, replace, wrap
 from rewind import FormerLead, note_forced_failover
 from role import PLAIN_SESSION, Role, ask_role, tell_role
 from roll_call import RollCall, declared
+from slot_copies import SlotCopies
 from tablespaces import with_folders
 from urllib3 import Timeout
 
@@ -140,30 +140,6 @@ def send_at_once(set_options, self, connection, options):
     connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 
 
-def drop_former_slots():
-    """What subscribers read from stays on a primary that becomes a standby, and then keeps it from getting the present state
-    of any such slot (patroni#3493)."""
-    drop = """select case when not active then pg_drop_replication_slot(slot_name) end from pg_replication_slots
-        where pg_is_in_recovery() and slot_type = 'logical' and failover and not synced"""
-    clean = (
-        None  # the process of a server that has none: only a primary gets any, and becomes a standby only by a restart
-    )
-
-    def drop_and_sync(sync, self, cluster, tags):
-        nonlocal clean
-        # A primary that restarts is a standby for a moment, too, but nobody else leads.
-        server, leader = self._postgresql, cluster.leader and cluster.leader.name
-        process = server._postmaster_proc
-        if leader and leader != server.name and server.state == "running" and process is not clean:
-            try:
-                clean = None if self._query(drop) else process
-            except Exception as error:  # it may be about to stop; this is run every second
-                logging.getLogger(__name__).info("former slots: %s", error)
-        return sync(self, cluster, tags)
-
-    return drop_and_sync
-
-
 def forget_removed_nodes(patroni):
     """Patroni keeps the slot of an absent node for `member_slots_ttl`. One that is declared no more does not return."""
 
@@ -263,7 +239,6 @@ def apply(start_server):
     wrap(PatroniRequest, "request", ask_quickly)
     replace(RestApiServer, "get_request", with_present_certificate)
     wrap(ConfigHandler, "write_postgresql_conf", hold_subscribers_back)
-    wrap(SlotsHandler, "sync_replication_slots", drop_former_slots())
     wrap(psycopg, "connect", in_plain_session)
     replace(Rewind, "can_rewind", property(can_rewind))
     # A server would wait for each file; handover.py marks them later.
@@ -293,6 +268,7 @@ def run_with_changes(run, patroni):
     let_go(patroni)
     FormerLead(patroni).apply()
     forget_removed_nodes(patroni)
+    SlotCopies(patroni).apply()
     standstill.apply(patroni)
     succession.start(patroni)
     Measures(patroni).apply()
@@ -311,6 +287,4 @@ def expect_what_is_used(patroni):
     server = patroni.postgresql
     expect(server, "_cached_replica_timeline", "replication_state", "last_operation", "get_primary_timeline")
     expect(server.config, "_postgresql_conf_mtime", "_server_parameters", "primary_conninfo_params", "format_dsn")
-    expect(server, "_postmaster_proc")
     expect(server.config, "_passfile_mtime")
-    expect(server.slots_handler, "_postgresql", "_query")

@@ -1,0 +1,67 @@
+"""A standby's copies of the slots from which subscribers and consumers of changes read.
+
+PostgreSQL makes a copy only when the slot's reader has come as far as that standby is. So a former primary, or a new node, has none
+for as long as the reader is away, and the slot would be lost if it led. Of nodes with the same WAL, Patroni elects the one with the
+highest `failover_priority`: here, that is who has most copies.
+"""
+
+import logging
+import time
+from collections.abc import Callable
+from typing import Any
+
+from replacing import expect, wrap
+
+# Seconds without a leader after which a node gives way to nobody: the other one may answer, and yet be unable to lead.
+PATIENCE = 5
+FIRST = 10_000
+
+COPIES = """select count(*) from pg_replication_slots
+    where synced and not temporary and invalidation_reason is null"""
+
+# Slots stay on a primary that becomes a standby, and then keep it from getting the present state of any such slot (patroni#3493).
+DROP_FORMER = """select case when not active then pg_drop_replication_slot(slot_name) end from pg_replication_slots
+    where pg_is_in_recovery() and slot_type = 'logical' and failover and not synced"""
+
+
+class SlotCopies:
+    def __init__(self, patroni: Any) -> None:
+        self.patroni = patroni
+        self.server = patroni.postgresql
+        self.led_at = time.monotonic()
+        # The process of a server without former slots: only a primary gets any, and becomes a standby only by a restart.
+        self.clean = None
+
+    def apply(self) -> None:
+        expect(self.patroni, "tags", "failover_priority")
+        expect(self.server, "_postmaster_proc")
+        expect(self.server.slots_handler, "_query")
+        wrap(self.server.slots_handler, "sync_replication_slots", self.look_and_sync)
+
+    def look_and_sync(self, sync: Callable[[Any, Any], Any], cluster: Any, tags: Any) -> Any:
+        """Patroni comes here every second."""
+        leader = cluster.leader and cluster.leader.name
+        if leader:
+            self.led_at = time.monotonic()
+        if leader == self.server.name:
+            self.rank(0)
+        elif self.server.state == "running":
+            try:
+                self.look(leader)
+            except Exception as error:  # it may be about to stop
+                logging.getLogger(__name__).info("copies of slots: %s", error)
+        return sync(cluster, tags)
+
+    def look(self, leader: str | None) -> None:
+        ask, process = self.server.slots_handler._query, self.server._postmaster_proc
+        # A primary that restarts is a standby for a moment, too, but nobody else leads.
+        if leader and process is not self.clean:
+            self.clean = None if ask(DROP_FORMER) else process
+        self.rank(FIRST if time.monotonic() - self.led_at > PATIENCE else ask(COPIES)[0][0])
+
+    def rank(self, rank: int) -> None:
+        """Without the tag, a node has priority 1."""
+        if rank:
+            self.patroni.tags["failover_priority"] = 1 + rank
+        else:
+            self.patroni.tags.pop("failover_priority", None)
