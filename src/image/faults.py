@@ -31,7 +31,7 @@ def judge(told: Mapping[str, Sequence[Measure] | None], config: Mapping[str, Any
     answering = [measures for name in config["nodes"] if (measures := told[name]) is not None]
     leads = any(each.name == "patroni_primary" and each.value for node in answering for each in node)
     silent = {name for name, measures in told.items() if measures is None}
-    found = [Fault("degraded", what, what) for name in sorted(silent) if (what := f"{name} does not answer")]
+    found = of_each(told, config["limits"])
     for what, is_so in {
         "no node answers": not answering,
         "no node accepts writes": answering and not leads,
@@ -39,7 +39,14 @@ def judge(told: Mapping[str, Sequence[Measure] | None], config: Mapping[str, Any
     }.items():
         if is_so:
             found.append(Fault("down", what, what))
-    for limit in config["limits"]:
+    return found
+
+
+def of_each(told: Mapping[str, Sequence[Measure] | None], limits: Sequence[Mapping[str, Any]]) -> list[Fault]:
+    """What can be said of a container without knowing the others."""
+    silent = sorted(f"{name} does not answer" for name, measures in told.items() if measures is None)
+    found = [Fault("degraded", what, what) for what in silent]
+    for limit in limits:
         for instance, measures in told.items():
             for name, labels, value in measures or []:
                 if name == limit["metric"] and (value > limit.get("above", value) or value < limit.get("below", value)):

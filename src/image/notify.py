@@ -7,6 +7,7 @@ Runs on each host, and asks the containers themselves: the machine that deploys 
 import hashlib
 import http.client
 import json
+import socket
 import sys
 import threading
 import time
@@ -16,7 +17,7 @@ from typing import Any
 
 import certificate
 import metrics
-from faults import GRAVITY, Fault, Lasting, Measure, health_of, judge, measures_in
+from faults import GRAVITY, Fault, Lasting, Measure, health_of, judge, measures_in, of_each
 from programs import read_text
 from told import Memory, Told, news
 from webhook import MEANINGS, Message, Webhook
@@ -33,6 +34,19 @@ def ask(url: str) -> list[Measure] | None:
             return list(measures_in(answer.read().decode()))
     except (OSError, http.client.HTTPException, ValueError):
         return None
+
+
+def ask_each(urls: Mapping[str, str]) -> dict[str, list[Measure] | None]:
+    return {name: ask(url) for name, url in urls.items()}
+
+
+def of_hosts(config: Mapping[str, Any], memory: Memory) -> list[Fault]:
+    """Of the containers that can be asked only on their own host."""
+    beside, name = config.get("beside", {}), socket.gethostname()
+    if name not in beside:
+        return []
+    own = of_each(ask_each(beside[name]), config["limits"])
+    return memory.share(name, own, [other for other in beside if other != name])
 
 
 def message_of(config: Mapping[str, Any], faults: Sequence[Fault], is_again: bool) -> Message:
@@ -88,7 +102,7 @@ def main() -> None:
         config = json.loads(read_text(f"{FOLDER}/config.json"))  # an `up` may have changed it
         memory.members = config["etcd"]
         webhook.use(read_text(f"{FOLDER}/url").strip(), read_text(f"{FOLDER}/ca.crt"))
-        faults = lasting(judge({name: ask(url) for name, url in config["containers"].items()}, config))
+        faults = lasting([*judge(ask_each(config["containers"]), config), *of_hosts(config, memory)])
         teller(config, faults, lasting.quiet(health_of(faults)))
         time.sleep(EVERY)
 

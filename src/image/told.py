@@ -1,5 +1,6 @@
 """What people have been told, and what would be news to them. Etcd remembers it, so that of several hosts one says it, once."""
 
+import contextlib
 import json
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
@@ -12,6 +13,7 @@ CALM = 60  # seconds for which it has to be better before that is told: what com
 SOON = 10  # seconds without any fault after which a new cluster counts as made
 REMINDER = 3600  # seconds after which a cluster that is not well anyway tells what else has come
 KEY = "/notify/told"
+FOUND = "/notify/found/"
 
 
 class Told(NamedTuple):
@@ -42,6 +44,20 @@ class Memory:
         self.members: Sequence[str] = []
         self.known: Told | None = None  # what etcd has said last
         self.alone: Told | None = None  # what this host has told while etcd did not answer
+        self.found: dict[str, list[Fault]] = {}  # by who has found them, as etcd has said last
+
+    def share(self, name: str, own: list[Fault], others: Sequence[str]) -> list[Fault]:
+        """Adds to what only this host can see what the others have found on theirs: all must come to the same verdict."""
+        # Without etcd, what is known stays. Its silence is a fault that is told as such.
+        with contextlib.suppress(OSError):
+            kept = self.ask("range", {"key": encode(FOUND), "range_end": encode(f"{FOUND}~")}).get("kvs", [])
+            self.found = {
+                decode(each["key"]).removeprefix(FOUND): [Fault(*fault) for fault in json.loads(decode(each["value"]))]
+                for each in kept
+            }
+            if self.found.get(name, []) != own:
+                self.ask("put", {"key": encode(FOUND + name), "value": encode(json.dumps(own))})
+        return own + [fault for other in others for fault in self.found.get(other, [])]
 
     def read(self) -> Told | None:
         try:

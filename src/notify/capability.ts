@@ -72,20 +72,28 @@ const urlOf = ({ notify }: ClusterPlan | { readonly notify?: { readonly url?: st
 /** What image/notify.py reads, and judges by. Over several hosts, what a container does not publish is asked on its own host. */
 function render(plan: ClusterPlan, at: At): string {
   const { stack, hosts } = plan;
-  const addresses = (each: ContainerPlan) => {
-    const service = ({ node: "patroni", arbiter: "etcd" } as const)[each.role];
-    if (!each.metrics || each.role === "notify" || (isSpread(plan) && !service)) return [];
-    const where = isSpread(plan)
-      ? hostAndPort(reach(hosts, each, service!))
-      : `${addressOf(each.name)}:${each.metrics.port}`;
-    return [[each.name, `${each.metrics.open ? "http" : "https"}://${where}/metrics`]];
+  const serviceOf = ({ role }: ContainerPlan) => (({ node: "patroni", arbiter: "etcd" }) as const)[role];
+  const isHidden = (each: ContainerPlan) => isSpread(plan) && !serviceOf(each);
+  const metricsOf = (each: ContainerPlan) => {
+    const service = isSpread(plan) && serviceOf(each);
+    const { port, open } = each.metrics!;
+    const where = service ? hostAndPort(reach(hosts, each, service)) : `${addressOf(each.name)}:${port}`;
+    return `${open ? "http" : "https"}://${where}/metrics`;
   };
+  const asked = plan.containers.filter(({ metrics, role }) => metrics && role !== "notify");
+  const urls = (which: (each: ContainerPlan) => boolean) =>
+    Object.fromEntries(asked.filter(which).map((each) => [each.name, metricsOf(each)]));
+  const beside = withRole(plan, "notify").map(({ name, host }) => [
+    name,
+    urls((each) => isHidden(each) && each.host === host),
+  ]);
   const config = {
     cluster: stack,
     more: `What to do: ${run("status")} --stack ${stack}`,
     nodes: entranceScope(plan).nodes,
     entrances: isSpread(plan) ? [] : withRole(plan, "proxy").map(({ name }) => name),
-    containers: Object.fromEntries(plan.containers.flatMap(addresses)),
+    containers: urls((each) => !isHidden(each)),
+    ...(isSpread(plan) && { beside: Object.fromEntries(beside) }),
     etcd: withRole(plan, "arbiter").map(({ name }) => `https://${hostAndPort(at(name, "etcd"))}`),
     limits: alerts.flatMap(limitOf),
   };

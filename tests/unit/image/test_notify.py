@@ -10,7 +10,7 @@ from typing import Any, ClassVar
 
 from faults import Fault, Lasting, Measure, health_of, judge, measures_in
 from notify import Teller
-from told import Told
+from told import Memory, Told
 from webhook import Message, Webhook, payload, post, reason_of
 
 SLOT = {
@@ -61,6 +61,29 @@ class Judging(unittest.TestCase):
         now[0] = 40
         self.assertEqual((lasting([]), lasting.quiet("healthy"), lasting.quiet("down")), ([], 9, 40))
         self.assertEqual(lasting(held(0.95)), [])
+
+
+class Sharing(unittest.TestCase):
+    def test_each_host_knows_what_the_others_have_found(self) -> None:
+        kept, answers = dict[str, str](), [True]
+
+        class Shared(Memory):
+            def ask(self, path: str, body: Any) -> Any:
+                if not answers[0]:
+                    raise OSError("there is no etcd")
+                if path == "put":
+                    kept[body["key"]] = body["value"]
+                return {"kvs": [{"key": key, "value": value} for key, value in kept.items()]}
+
+        a, b, failed = Shared(), Shared(), fault("degraded", "backups fail")
+        self.assertEqual((a.share("a", [], ["b"]), kept), ([], {}))
+        self.assertEqual(b.share("b", [failed], ["a"]), [failed])
+        self.assertEqual(a.share("a", [], ["b"]), [failed])
+        self.assertEqual(a.share("a", [], ["c"]), [])  # b is no longer declared
+        answers[0] = False
+        self.assertEqual(a.share("a", [], ["b"]), [failed])
+        answers[0] = True
+        self.assertEqual(b.share("b", [], ["a"]) + a.share("a", [], ["b"]), [])
 
 
 class Etcd:

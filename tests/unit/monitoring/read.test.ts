@@ -38,6 +38,17 @@ test("each host tells of what is there, also when another one is away", () => {
   expect(told("monitor-c")).toEqual(["arbiter-c", "proxy-c", "backup"]);
 });
 
+test("over several hosts, somebody asks each container for messages", () => {
+  const hosts = ["a", "b", "c"].map((name, index) => ({ name, address: `10.0.0.${index}`, docker: `ssh://${name}` }));
+  const nodes = ["a", "b"].map((host, index) => ({ name: `pg-${index + 1}`, host }));
+  const notify = { url: "https://example.com" };
+  const { files } = plan({ mode: "quorum", hosts, nodes, notify, pooling: { port: 5500 }, backups: { host: "c" } });
+  const { containers, beside } = JSON.parse(files["notify/config.json"]!);
+  expect(Object.keys(containers)).toEqual(["pg-1", "pg-2", "arbiter-a", "arbiter-b", "arbiter-c"]);
+  expect(Object.keys(beside["notify-b"]).sort()).toEqual(["pool-b", "proxy-b"]);
+  expect(Object.keys(beside["notify-c"]).sort()).toEqual(["backup", "pool-c", "proxy-c"]);
+});
+
 test("ports and names of the cluster itself are refused", () => {
   expect(() => plan({ monitoring: { port: 5441 } })).toThrow(/monitoring\.port = 5441\s+is taken by `readOnlyPort`/);
   expect(() => plan({ monitoring: { port: 9187 }, nodes: [{ name: "monitor" }] })).toThrow(
