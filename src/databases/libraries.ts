@@ -6,8 +6,13 @@ import type { DatabaseSpec } from "./capability.ts";
 
 /** Extensions with a library that PostgreSQL loads when it starts, and what they need besides in their database. */
 const preloaded: Readonly<Record<string, (database: string) => Parameters>> = {
-  // Jobs run inside the server: as clients they would need passwords.
-  pg_cron: (database) => ({ "cron.database_name": database, "cron.use_background_workers": "on" }),
+  pg_cron: (database) => ({
+    "cron.database_name": database,
+    // Jobs run inside the server: as clients they would need passwords.
+    "cron.use_background_workers": "on",
+    // Parallel queries take up to eight of them, and a job that finds none is left out.
+    max_worker_processes: "16",
+  }),
   pg_stat_statements: () => ({}),
   pgaudit: () => ({}),
   timescaledb: () => ({ "timescaledb.telemetry_level": "off" }),

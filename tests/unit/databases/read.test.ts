@@ -20,6 +20,7 @@ test("an extension's library is loaded, which needs a restart", () => {
   expect(settingsOf(withJobs).postgresql.parameters).toMatchObject({
     shared_preload_libraries: "pg_cron",
     "cron.database_name": "jobs",
+    max_worker_processes: "16",
   });
   expect(compare(declared({}), withJobs).list).toContainEqual(
     expect.objectContaining({ cost: "restart", text: "shared_preload_libraries = pg_cron (was )" }),
@@ -41,7 +42,7 @@ test("it stays loaded when nobody declares the extension any more, until its dat
 
   const removed = declared({ databases: [{ name: "jobs", remove: true }] });
   expect(keepLibraries(settingsOf(removed), present, removed.spec.databases!)).toEqual(settingsOf(removed));
-  expect(compare(withJobs, removed).list).toContainEqual(expect.objectContaining({ cost: "restart" }));
+  expect(compare(withJobs, removed).list).toContainEqual(expect.objectContaining({ cost: "primaryFirst" }));
 });
 
 test("an extension whose files only a declared one brings can't be left out, but removed", () => {
