@@ -25,7 +25,7 @@ export async function makeExtensions(client: Client, declared: DatabaseSpec, men
   }
   for (const each of extensions.filter((name) => !present.includes(name))) {
     // Where an application looks for them; a schema of somebody's that comes first would get them otherwise.
-    const create = `set search_path = public; create extension ${pg.escapeIdentifier(each)} cascade`;
+    const create = `${providePublic}; set search_path = public; create extension ${pg.escapeIdentifier(each)} cascade`;
     await mend(`extension ${each} in ${database}`, () => change(each, create));
   }
   const lacking = await client.query<{ name: string; statements: string }>(lackingRights, [extensions]);
@@ -33,6 +33,10 @@ export async function makeExtensions(client: Client, declared: DatabaseSpec, men
     await mend(`use of ${name} by the owner of ${database}`, () => change(name, statements));
   }
 }
+
+/** As in a new database. Its owner may have dropped it, and all extensions with it. */
+const providePublic = `do $$ begin if to_regnamespace('public') is null then
+  create schema public authorization pg_database_owner; grant usage on schema public to public; end if; end $$`;
 
 /** A superuser has made them, and these two keep everybody else out. Both work with the rights of whoever calls them. */
 const lackingRights = `select extname as name, string_agg(format('grant %s to pg_database_owner', what), '; ') as statements

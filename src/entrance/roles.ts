@@ -117,6 +117,7 @@ export async function ensureRoles(
     // It marks a point in the WAL.
     "grant execute on function pg_create_restore_point(text) to backup",
   ]);
+  await keepSuperuser(client, mend);
   const { rowCount } = await client.query("select from pg_database where datname = $1", [owner]);
   if (rowCount === 0) {
     const name = pg.escapeIdentifier(owner);
@@ -125,6 +126,18 @@ export async function ensureRoles(
   await letConnect(client, ["backup"], "all", mend);
   await letConnect(client, ["replicator", "rewind", "monitor"], ["postgres"], mend);
   await letConnect(client, ["monitor"], [owner], mend);
+}
+
+/**
+ * An owner may have all sessions of his database work as himself (`alter database … set role`). What is said of a role takes precedence, so
+ * the superuser stays one: in each program, in each copy of the data, and in the commands that people are told to type.
+ */
+async function keepSuperuser(client: Client, mend: Mend): Promise<void> {
+  const { rowCount } = await client.query(
+    "select from pg_db_role_setting where setrole = 'postgres'::regrole and setdatabase = 0 and 'role=none' = any(setconfig)",
+  );
+  if (rowCount === 0)
+    await mend("role postgres: role = none", () => client.query("alter role postgres set role = none"));
 }
 
 /** Many an administrator revokes this right from everybody but a database's owner. Passes over what is not there, or half dropped. */

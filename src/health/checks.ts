@@ -8,7 +8,7 @@ import { examineCrashes } from "../nodes/crashes.ts";
 import { examineContainers, examineFiles, examineHosts, examinePackages } from "./containers.ts";
 import { examineFilling } from "./disks.ts";
 import { type Evidence, serverOf } from "./evidence.ts";
-import { type Finding, fail } from "./finding.ts";
+import { type Finding, fail, note } from "./finding.ts";
 import { examineLoad } from "./measures.ts";
 
 /** What can be said about a cluster without trying it out. Pure. Causes come before their consequences. */
@@ -38,13 +38,12 @@ export function examine(evidence: Evidence): Finding[] {
 /** What `up` would mend on the leader. */
 function examineLacking({ plan, lacking = {} }: Evidence, { name }: ScopePlan): Finding[] {
   const found = lacking[name] ?? [];
-  if ("noAnswer" in found || found.length === 0) return [];
-  return [
-    fail(
-      "declared",
-      `lacks what is declared: ${found.join("; ")}`,
-      runUp(plan),
-      plan.scopes.length > 1 ? name : undefined,
-    ),
-  ];
+  const where = plan.scopes.length > 1 ? name : undefined;
+  if ("noAnswer" in found) {
+    const what = `not known whether it has what is declared: ${found.noAnswer}`;
+    return [note("declared", what, "see what else was found, and look again", where)];
+  }
+  return found.length === 0
+    ? []
+    : [fail("declared", `lacks what is declared: ${found.join("; ")}`, runUp(plan), where)];
 }
