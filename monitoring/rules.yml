@@ -86,6 +86,21 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }}: {{ $value }} of the declared standbys do not follow {{ $labels.instance }}"
           description: "what is wrong, and what to do: npm run status -- --stack {{ $labels.cluster }}"
+      - alert: PostgresDatabaseClosed
+        expr: postgres_cluster_database_closed > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.cluster }}: the database {{ $labels.database }} {{ $labels.how }}"
+          description: '`docker exec {{ $labels.cluster }}-{{ $labels.instance }} psql -c "{{ $labels.statement }}"` opens it for new sessions'
+      - alert: PostgresPoolWaits
+        expr: postgres_cluster_pool_waits_seconds > 10
+        for: 30s
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.cluster }}: clients of {{ $labels.user }} in {{ $labels.database }} have waited for {{ $value | humanizeDuration }} for a connection of {{ $labels.instance }}"
+          description: end the long transactions that `pg_stat_activity` shows, or raise `pooling.size`, and the role's `connectionLimit` if it has one
       - alert: PostgresSlotNearLimit
         expr: postgres_cluster_slot_kept_ratio > 0.8
         labels:
@@ -136,6 +151,13 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }}: {{ $value | humanizePercentage }} of the transaction IDs are in use in {{ $labels.database }}; at 100 %, PostgreSQL takes no more writes"
           description: "end what keeps autovacuum from its work: old transactions, prepared ones, and slots that nobody reads from; then `vacuum freeze` in that database"
+      - alert: PostgresSequenceRunsOut
+        expr: postgres_cluster_sequence_used_ratio > 0.95
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.cluster }}: {{ $value | humanizePercentage }} of the numbers of sequence {{ $labels.sequence }} in {{ $labels.database }} are used up; at 100 %, inserts fail"
+          description: make it and the columns that it fills `bigint`, and raise its `maxvalue` if it has one of its own. That is seen within a minute or two
       - alert: PostgresPreparedTransaction
         expr: postgres_cluster_prepared_transaction_seconds > 900
         labels:
@@ -275,4 +297,4 @@ groups:
           severity: info
         annotations:
           summary: "{{ $labels.cluster }}: {{ $value | humanizePercentage }} of the numbers of sequence {{ $labels.sequence }} in {{ $labels.database }} are used up"
-          description: make it and the columns that it fills `bigint`, while there is time
+          description: make it and the columns that it fills `bigint`, and raise its `maxvalue` if it has one of its own, while there is time

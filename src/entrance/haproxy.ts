@@ -106,8 +106,8 @@ frontend metrics
   http-request use-service prometheus-exporter
 `;
 
-/** The proxies' configurations, for whoever wants to know how much they have to do, and that they are there. */
+/** The proxy's configuration, for whoever wants to know how much it has to do, and that it is there. */
 export function withMetrics(files: ClusterPlan["files"]): ClusterPlan["files"] {
-  const proxies = Object.entries(files).filter(([path]) => path.endsWith("haproxy.cfg"));
+  const proxies = Object.entries(files).filter(([path]) => path === "haproxy.cfg");
   return Object.fromEntries(proxies.map(([path, text]) => [path, text.includes(metrics) ? text : text + metrics]));
 }

@@ -57,6 +57,9 @@ const status = `what is wrong, and what to do: ${run("status")} --stack {cluster
 /** A session, by its pid. */
 const end = '`{exec} psql -c "select pg_terminate_backend({pid})"` ends it';
 
+/** A sequence. */
+const widen = "make it and the columns that it fills `bigint`, and raise its `maxvalue` if it has one of its own";
+
 /** So that it takes fewer of the connections. */
 export const relievePool = "lower `pooling.size`, which each role has in each database";
 
@@ -147,6 +150,23 @@ const warnings: Rules = {
     lasts: minute,
     says: "{value} of the declared standbys do not follow {instance}",
   },
+  PostgresDatabaseClosed: {
+    check: "closed",
+    measure: "database_closed",
+    above: 0,
+    says: "the database {database} {how}",
+    remedy: '`{exec} psql -c "{statement}"` opens it for new sessions',
+  },
+  PostgresPoolWaits: {
+    check: "queue",
+    measure: "pool_waits_seconds",
+    // A change of the primary takes less.
+    above: 10,
+    lasts: minute / 2,
+    says: "clients of {user} in {database} have waited for {value} for a connection of {instance}",
+    remedy:
+      "end the long transactions that `pg_stat_activity` shows, or raise `pooling.size`, and the role's `connectionLimit` if it has one",
+  },
   PostgresSlotNearLimit: {
     check: "slot",
     expression: `${ours}slot_kept_ratio`,
@@ -194,6 +214,13 @@ const warnings: Rules = {
     says: "{value} of the transaction IDs are in use in {database}; at 100 %, PostgreSQL takes no more writes",
     remedy:
       "end what keeps autovacuum from its work: old transactions, prepared ones, and slots that nobody reads from; then `vacuum freeze` in that database",
+  },
+  PostgresSequenceRunsOut: {
+    check: "sequences",
+    measure: "sequence_used_ratio",
+    above: 0.95,
+    says: "{value} of the numbers of sequence {sequence} in {database} are used up; at 100 %, inserts fail",
+    remedy: `${widen}. That is seen within a minute or two`,
   },
   PostgresPreparedTransaction: {
     check: "prepared",
@@ -335,7 +362,7 @@ const notes: Rules = {
     measure: "sequence_used_ratio",
     above: 0.75,
     says: "{value} of the numbers of sequence {sequence} in {database} are used up",
-    remedy: "make it and the columns that it fills `bigint`, while there is time",
+    remedy: `${widen}, while there is time`,
   },
 };
 

@@ -37,6 +37,7 @@ MEANINGS = {
     "lock_waits_seconds": "For how long the session that holds a lock has kept others waiting.",
     "prepared_transaction_seconds": "Age of the oldest prepared transaction that nobody has ended.",
     "commit_waits_seconds": "For how long a commit has been waiting for standbys, as far as was seen.",
+    "database_closed": "On a primary: 1 for a database with an owner of its name, if he can't log in or write there.",
     "standbys_missing": "On a primary: declared standbys that do not stream from it.",
     "replication_lag_bytes": "On a primary: WAL that a standby has not replayed yet.",
     "replay_lag_seconds": "On a standby: since the last commit that it has replayed, while there is more to replay.",

@@ -58,6 +58,10 @@ class Seldom:
                 self.next += 100 * (self.clock() - began)
             return self.answer
 
+    def hurry(self, seconds: float) -> None:
+        """This once, it is asked again after so many at the latest."""
+        self.next = min(self.next, self.clock() + seconds)
+
 
 DISK = {
     "disk_size_bytes": "Size of the file system with this data.",

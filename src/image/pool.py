@@ -1,16 +1,29 @@
 #!/usr/bin/python3
-"""Runs PgBouncer, and between it and the nodes a proxy of its own (see `pool.lua`)."""
+"""Runs PgBouncer, and between it and the nodes a proxy of its own (see `pool.lua`). Tells Prometheus who waits."""
 
+import contextlib
 import os
 import resource
 import signal
 import subprocess
 import sys
+import threading
+from collections.abc import Mapping, Sequence
 from pathlib import Path
+from typing import Any
+
+import metrics
+from metrics import Metric
 
 CONFIG = Path("/etc/postgres-cluster/pool")
 PATIENCE = 10  # seconds that transactions have to end before the pool does
 FILES = 20_000  # as many as its clients and servers together can have open
+PORT = 8012
+
+MEANINGS = {
+    "pool_waits_seconds": "For how long the first client in line has been waiting for a connection, by database and role.",
+    "pool_waiting_clients": "Clients in that line.",
+}
 
 
 def open_files(most: int) -> int:
@@ -32,9 +45,32 @@ def settings(files: int, own: Path) -> Path:
     return own
 
 
+def show_pools() -> list[dict[str, Any]]:
+    """Raises psycopg2.Error if PgBouncer does not answer: then neither does this container."""
+    import psycopg2
+
+    with contextlib.closing(psycopg2.connect(port=6432, user="pgbouncer", connect_timeout=3)) as console:
+        console.autocommit = True
+        cursor = console.cursor()
+        cursor.execute("show pools")
+        return [dict(zip((each.name for each in cursor.description or []), row, strict=True)) for row in cursor]
+
+
+def queues(pools: Sequence[Mapping[str, Any]]) -> list[Metric]:
+    """The server has room and little to do, and knows nothing of those who stand in line before it. 0 if nobody does."""
+    return [
+        Metric(name, pool[column], {"database": pool["database"], "user": pool["user"]})
+        for name, column in (("pool_waits_seconds", "maxwait"), ("pool_waiting_clients", "cl_waiting"))
+        for pool in pools
+        if pool["cl_waiting"]
+    ] or [Metric(name, 0) for name in MEANINGS]
+
+
 def main() -> None:
     proxy = subprocess.Popen(["haproxy", "-W", "-f", f"{CONFIG}/haproxy.cfg"])
     pool = subprocess.Popen(["pgbouncer", settings(open_files(FILES), Path("/tmp/pgbouncer.ini"))])
+    tell = lambda: metrics.render(queues(show_pools()), MEANINGS)
+    threading.Thread(target=metrics.tell, args=(PORT, tell), daemon=True).start()
 
     def stop(_signum, _frame):
         pool.send_signal(signal.SIGINT)  # it turns new transactions away

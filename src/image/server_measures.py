@@ -11,6 +11,7 @@ from metrics import Metric, Seldom
 from role import connect_here
 
 # The pid of a session stands there only once it may be of use: each new one is a series more for Prometheus.
+# A database is not `closed` by what an import or an upgrade does to it for a while.
 QUERY = """
 with here as materialized (
   select pg_is_in_recovery() as standby, pg_last_wal_replay_lsn() as replayed,
@@ -40,6 +41,18 @@ union all (select 'prepared_transaction_seconds', json_build_object('database', 
     'transaction', quote_literal(gid)), extract(epoch from now() - prepared)
   from here, pg_prepared_xacts where not standby and prepared < now() - interval '10 s' order by prepared limit 1)
 union all select 'waiting', json_build_object('pid', pid, 'since', xact_start), 0 from client where wait_event = 'SyncRep'
+union all select 'database_closed', json_build_object('database', datname, 'how', how, 'statement', statement), 1
+  from here, pg_database d join pg_roles r on r.oid = datdba and rolname = datname and datname ~ '^[a-z_][a-z0-9_]*$', lateral (
+    select 'lets nobody in', format('alter database %%I allow_connections true', datname) where not datallowconn
+    union all select 'lets nobody in', format('alter database %%I connection limit -1', datname) where datconnlimit = 0
+    union all select 'is read-only', format('alter %%s reset default_transaction_read_only', whose) from (
+      select split_part(setting, '=', 2)::bool as holds, case when setrole = 0 then format('database %%I', datname)
+          when setdatabase = 0 then format('role %%I', datname) else format('role %%1$I in database %%1$I', datname) end as whose
+        from pg_db_role_setting, unnest(setconfig) setting
+        where starts_with(setting, 'default_transaction_read_only=') and setrole in (0, r.oid) and setdatabase in (0, d.oid)
+          and (setrole, setdatabase) <> (0, 0) order by setrole desc, setdatabase desc limit 1) as first
+      where holds and to_regrole('postgres_cluster_import') is null) as closed(how, statement)
+  where not standby
 union all select 'standbys_missing', '{}', greatest(0, %(standbys)s - count(*) filter (where state = 'streaming'
     and application_name = any(%(names)s))) from here left join pg_stat_replication on true where not standby group by standby
 union all select 'replication_lag_bytes', json_build_object('standby', application_name), greatest(0, flushed - replay_lsn)
@@ -73,19 +86,21 @@ union all select 'wal', '{}', sum(size) from pg_ls_waldir()"""
 
 
 # A sequence may have more numbers than a column that it fills: all that were made before PostgreSQL 10 are `bigint`.
+# One whose numbers begin with a year, or with that of a branch, has used none of those before.
 SEQUENCES = """with filled as (
   select refobjid as sequence, adrelid as attrelid, adnum as attnum from pg_attrdef a
     join pg_depend on classid = 'pg_attrdef'::regclass and objid = a.oid and refclassid = 'pg_class'::regclass
   union all select objid, refobjid, refobjsubid from pg_depend
     where classid = 'pg_class'::regclass and refclassid = classid and deptype = 'a'
 ), narrow as (
-  select sequence, min(2 ^ (8 * attlen - 1)) as most from filled join pg_attribute using (attrelid, attnum)
+  select sequence, min(2 ^ (8 * attlen - 1))::int8 as most from filled join pg_attribute using (attrelid, attnum)
     where atttypid in ('int2'::regtype, 'int4'::regtype) group by sequence
 )
 select 'sequence_used_ratio', json_build_object('database', current_database(), 'sequence', seqrelid::regclass::text),
-    coalesce(pg_sequence_last_value(seqrelid)
-      / nullif(case when seqincrement > 0 then least(seqmax, most) else greatest(seqmin, -most) end, 0), 0)
-  from pg_sequence join pg_class c on c.oid = seqrelid left join narrow on sequence = seqrelid
+    coalesce((pg_sequence_last_value(seqrelid) - first) / nullif(last - first, 0), 0)::float8
+  from pg_sequence join pg_class c on c.oid = seqrelid left join narrow on sequence = seqrelid, lateral (
+    select case when seqincrement > 0 then greatest(seqmin, 0) else least(seqmax, 0) end::numeric,
+      case when seqincrement > 0 then least(seqmax, most) else greatest(seqmin, -most) end) as ends(first, last)
   where not seqcycle and relpersistence <> 't' and (seqincrement > 0 or seqmin < 0) order by 3 desc limit 1"""
 
 # Always there, so that a graph has no holes.
@@ -124,8 +139,11 @@ class Server:
         sizes = self.sizes(cursor)
         always = list(ALWAYS)
         if any(each.name == "standbys_missing" for each in found):  # it leads
-            always.append("sequence_used_ratio")
-            found += self.sequences([each.labels["database"] for each in sizes if each.labels])
+            always += ["sequence_used_ratio", "database_closed"]
+            sequences = self.sequences([each.labels["database"] for each in sizes if each.labels])
+            if any(each.value > 0.75 for each in sequences):  # somebody may be mending it
+                self.sequences.hurry(60)
+            found += sequences
         none = [Metric(name, 0) for name in always if all(each.name != name for each in found)]
         return [*found, *none, *sizes, Metric("commit_waits_seconds", self.longest_wait(found))]
 

@@ -1,7 +1,7 @@
 import { isSpread } from "../core/addresses.ts";
 import type { Capability } from "../core/capability.ts";
 import { type Change, change, difference, shutsOut } from "../core/changes/change.ts";
-import { entranceOf, metricsPort, onEachHost } from "../core/containers.ts";
+import { entranceOf, onEachHost } from "../core/containers.ts";
 import { addressOf, clusterAddress } from "../core/paths.ts";
 import type { Keys } from "../core/read/keys.ts";
 import { port, whole } from "../core/read/schemas.ts";
@@ -48,7 +48,7 @@ export const pooling: Capability = {
       ports: [{ key: "pooling.port", internal: poolPort, external: pooling.port, address: entranceOf(spec, host) }],
       reload: { HUP: ["tls/", "pool/pgbouncer.ini"], USR2: ["pool/haproxy.cfg"] },
       staysConnected: true,
-      metrics: { port: metricsPort, open: true },
+      metrics: { port: 8012 },
     }));
   },
   entrances: ({ pooling, stack }) =>

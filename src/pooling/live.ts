@@ -6,7 +6,6 @@ import type { NoAnswer } from "../health/evidence.ts";
 import type { Live, Mend } from "../health/live.ts";
 import { lookup } from "./pgbouncer.ts";
 import { judgePool, poolProof } from "./proof.ts";
-import { examineQueues, readQueues } from "./waiting.ts";
 
 /**
  * What the pool gets for a role's name. Nobody who may not log in directly has a secret here; nor have the cluster's own roles,
@@ -48,18 +47,12 @@ declare module "../health/evidence.ts" {
   interface Evidence {
     /** Its certificate, if it lets clients come as far as that. */
     readonly pool?: Life | NoAnswer;
-    readonly queues?: Readonly<Record<string, string>>;
   }
 }
 
 export const pooling: Live = {
-  async look(plan) {
-    if (!plan.pooling) return {};
-    const [pool, queues] = await Promise.all([knock(plan, plan.pooling.port), readQueues(plan)]);
-    return { pool, queues };
-  },
-  examine: (evidence) =>
-    evidence.pool ? [...judgePool(evidence, evidence.pool), ...examineQueues(evidence.queues ?? {})] : [],
+  look: async (plan) => (plan.pooling ? { pool: await knock(plan, plan.pooling.port) } : {}),
+  examine: (evidence) => (evidence.pool ? judgePool(evidence, evidence.pool) : []),
   proof: poolProof as Live["proof"] & {},
   async settle({ plan, scope, ask }, mend) {
     // Also on the nodes of an upgrade, before clients come there.

@@ -93,3 +93,28 @@ test("declared databases, extensions and roles are there, and go only when that 
     { tableowner: "app" },
   ]);
 });
+
+test("what an owner does to his database takes no rights from the cluster's tools, and is named if it shuts clients out", async () => {
+  await using cluster = await startCluster("async", { nodes });
+  const app = await cluster.connectionString();
+  await query(app, "alter database app set role = app; drop schema public");
+  cluster.configure({ databases: [{ name: "app", extensions: ["vector"] }] });
+  await cluster.up();
+  await query(app, "create table items (at vector(2))");
+  await cluster.run("backup");
+
+  for (const closing of [
+    "alter database app set default_transaction_read_only = on",
+    "alter role app set default_transaction_read_only = true",
+    "alter role app in database app set default_transaction_read_only = yes",
+    "alter database app connection limit 0",
+    "alter database app allow_connections false",
+  ]) {
+    await query(app.replace("/app?", "/postgres?"), closing);
+    const { stdout } = await cluster.try("status");
+    expect(stdout, closing).toMatch(/degraded.*the database app (is read-only|lets nobody in)/s);
+    await promisify(execFile)("bash", ["-c", /`(docker exec .*)` opens it/.exec(stdout)![1]!]);
+    await query(app, "insert into items values ('[1,2]')");
+  }
+  await cluster.run("status");
+});

@@ -57,7 +57,10 @@ afterAll(async () => {
 const status = async (): Promise<Status> => JSON.parse((await cluster.try("status", "--json")).stdout);
 
 test("each expression of each alert and panel has a value", { timeout: 120_000 }, async () => {
-  const sides = rules.map(({ alert, expr }) => [alert, expr.replace(/ [<>] \S+$/, "")] as const);
+  // This cluster has no pool: see pooling.test.ts.
+  const sides = rules
+    .filter(({ alert }) => alert !== "PostgresPoolWaits")
+    .map(({ alert, expr }) => [alert, expr.replace(/ [<>] \S+$/, "")] as const);
   const missing = async () => {
     const found = await Promise.all(
       [...sides, ...drawn].map(async ([title, expression]) => {
@@ -110,7 +113,10 @@ const rest: Readonly<Record<string, readonly [series: string, bad: number, good:
   PostgresPagesDamaged: ["postgres_cluster_checksum_failures", 1, 0],
   PostgresCertificateEnds: ["postgres_cluster_certificate_left_ratio", 0.05, 0.9],
   PostgresPackagesUnknown: ["postgres_cluster_packages_unasked_seconds", 2_700_000, 60],
-  PostgresSequence: ["postgres_cluster_sequence_used_ratio", 0.9, 0.1],
+  PostgresSequence: ["postgres_cluster_sequence_used_ratio", 0.97, 0.1],
+  PostgresSequenceRunsOut: ["postgres_cluster_sequence_used_ratio", 0.97, 0.1],
+  PostgresDatabaseClosed: ["postgres_cluster_database_closed", 1, 0],
+  PostgresPoolWaits: ["postgres_cluster_pool_waits_seconds", 40, 0],
 };
 
 test("what can't be caused here fires as well, and no alert ends with whom it is about, says promtool", {

@@ -216,6 +216,19 @@ test("a crash ends transactions that are under way; other clients stay, and wait
   });
 });
 
+test("clients that wait for long for a connection are a fault, as long as they do", async () => {
+  const clients = await Promise.all(Array.from({ length: 21 }, () => connect()));
+  const begun = clients.map((client) => client.query("begin"));
+  const said = async () => (await cluster.try("status")).stdout;
+  try {
+    const waits = /degraded.*clients of app in app have waited for .* for a connection of pool/s;
+    await expect.poll(said, { timeout: 60_000, interval: 1_000 }).toMatch(waits);
+  } finally {
+    await Promise.all(clients.map((client, index) => begun[index]!.then(() => client.end())));
+  }
+  expect(await said()).toMatch(/: healthy/);
+});
+
 test("a pool that does not answer is a fault, with a remedy that works", async () => {
   await cluster.shell("pool", "kill -STOP $(pidof pgbouncer)");
   const { stdout } = await cluster.try("status");

@@ -7,6 +7,7 @@ from pathlib import Path
 from unittest import mock
 
 import pool
+from metrics import render
 
 
 class OpenFiles(unittest.TestCase):
@@ -30,3 +31,24 @@ class OpenFiles(unittest.TestCase):
             self.assertEqual(pool.settings(20_000, own), pool.CONFIG / "pgbouncer.ini")
             self.assertEqual(pool.settings(4096, own), own)
             self.assertRegex(own.read_text(), r"^%include .*/pool/pgbouncer.ini\nmax_client_conn = 2048\n$")
+
+
+class Queues(unittest.TestCase):
+    def told(self, *pools: tuple[str, int, int]) -> list[str]:
+        shown = [{"database": "shop", "user": user, "cl_waiting": line, "maxwait": wait} for user, line, wait in pools]
+        return [line for line in render(pool.queues(shown), pool.MEANINGS).splitlines() if not line.startswith("#")]
+
+    def test_only_those_who_wait_are_named(self) -> None:
+        self.assertEqual(
+            self.told(("web", 7, 45), ("crm", 0, 0)),
+            [
+                'postgres_cluster_pool_waits_seconds{database="shop",user="web"} 45',
+                'postgres_cluster_pool_waiting_clients{database="shop",user="web"} 7',
+            ],
+        )
+
+    def test_a_graph_has_no_holes(self) -> None:
+        self.assertEqual(
+            self.told(("crm", 0, 0)),
+            ["postgres_cluster_pool_waits_seconds 0", "postgres_cluster_pool_waiting_clients 0"],
+        )
