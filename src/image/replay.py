@@ -26,6 +26,7 @@ os.environ["PGOPTIONS"] = " ".join(
     f"-c {setting}"
     for setting in (
         "search_path=",
+        "client_encoding=UTF8",
         "default_transaction_read_only=off",
         "statement_timeout=0",
         "transaction_timeout=0",

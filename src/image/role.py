@@ -27,7 +27,7 @@ PLAIN_SESSION = " ".join(
 
 def connect_here(settings: str = "", **how: Any) -> Any:
     """To this node's own server, as a superuser: so nothing is found that a user has made."""
-    options = f"{PLAIN_SESSION} -c search_path= {settings}"
+    options = f"{PLAIN_SESSION} -c search_path= -c client_encoding=UTF8 {settings}"
     server = psycopg2.connect(**{"user": "postgres", "dbname": "postgres", **how}, options=options)
     server.autocommit = True
     return server

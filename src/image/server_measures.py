@@ -168,7 +168,8 @@ def rows(cursor: Any, query: str, values: dict[str, Any] | None = None) -> list[
 def of_sequences(databases: list[str]) -> list[Metric]:
     found = []
     for database in databases:
-        # It may be gone, be closed for everybody, or have a sequence that somebody has locked.
-        with contextlib.suppress(psycopg2.OperationalError), contextlib.closing(connect(database)) as server:
+        # It may be gone, be closed for everybody, have a sequence that somebody has locked, or names without an encoding.
+        unknown = contextlib.suppress(psycopg2.OperationalError, psycopg2.DataError)
+        with unknown, contextlib.closing(connect(database)) as server:
             found += rows(server.cursor(), SEQUENCES)
     return found

@@ -19,12 +19,14 @@ export class ServerUnavailable extends Error {
  */
 const plainSession = {
   client_connection_check_interval: 100,
+  client_encoding: "UTF8",
   default_transaction_isolation: "read\\ committed",
   default_transaction_read_only: "off",
   event_triggers: "off",
   idle_session_timeout: 0,
   lock_timeout: 0,
   search_path: "",
+  standard_conforming_strings: "on",
   statement_timeout: 0,
   transaction_timeout: 0,
 };
