@@ -88,15 +88,6 @@ export function clusterEdits(old: ClusterSpec, spec: ClusterSpec): readonly Chan
         ]
       : edited("mode", ({ mode }) => mode);
   const weaker = survivedLosses(spec) < survivedLosses(old);
-  const certificates = [
-    ...edited("rotation.certificates", ({ rotation }) => rotation.certificates),
-    ...edited("rotation.ca", ({ rotation }) => rotation.ca),
-    ...edited("rotation.retiredCa", ({ rotation }) => rotation.retiredCa),
-    ...edited("certificates.days", ({ certificates }) => certificates.days),
-    ...edited("certificates.caDays", ({ certificates }) => certificates.caDays),
-  ];
-  const passwords = edited("rotation.passwords", ({ rotation }) => rotation.passwords);
-  const retired = spec.rotation.retiredCa > old.rotation.retiredCa && "clients need the new ca.crt";
   // Docker keeps the subnet that a network has.
   const subnet = spec.subnet ? edited("subnet", ({ subnet }) => subnet) : [];
   return [
@@ -107,8 +98,7 @@ export function clusterEdits(old: ClusterSpec, spec: ClusterSpec): readonly Chan
     ...entranceEdits(old, spec),
     ...change("reload", synchronous, [], weaker && `from now on: ${durabilityOf(spec)}`),
     ...renameEdits(old, spec),
-    ...change("reload", passwords, [], "clients need the new connection string"),
-    ...change("reload", certificates, [], retired),
+    ...rotationEdits(old, spec),
     ...change(
       "inPlace",
       edited("restart", ({ restart }) => restart),
@@ -117,6 +107,31 @@ export function clusterEdits(old: ClusterSpec, spec: ClusterSpec): readonly Chan
       "inPlace",
       edited("baseBackup.maxRate", ({ baseBackupMaxRate }) => size(baseBackupMaxRate)),
     ),
+  ];
+}
+
+/** What was replaced is gone: a lower number, as after a revert or on an older branch, would make secrets that no client has. */
+function rotationEdits(old: ClusterSpec, spec: ClusterSpec): readonly Change[] {
+  const edited = (name: string, of: (spec: ClusterSpec) => unknown) => difference(name, of(old), of(spec));
+  const [was, is] = [old.rotation, spec.rotation];
+  const passwords = edited("rotation.passwords", ({ rotation }) => rotation.passwords);
+  const ca = edited("rotation.ca", ({ rotation }) => rotation.ca);
+  const lowered = [...(is.passwords < was.passwords ? passwords : []), ...(is.ca <= was.retiredCa ? ca : [])];
+  if (lowered.length > 0) {
+    const present = Object.entries(was).map(([key, number]) => `${key}: ${number}`);
+    const danger = `former secrets do not come back, and new ones would cut clients off. Keep rotation: { ${present.join(", ")} }`;
+    return change("refused", lowered, [], danger);
+  }
+  const certificates = [
+    ...edited("rotation.certificates", ({ rotation }) => rotation.certificates),
+    ...ca,
+    ...edited("rotation.retiredCa", ({ rotation }) => rotation.retiredCa),
+    ...edited("certificates.days", ({ certificates }) => certificates.days),
+    ...edited("certificates.caDays", ({ certificates }) => certificates.caDays),
+  ];
+  return [
+    ...change("reload", passwords, [], "clients need the new connection string"),
+    ...change("reload", certificates, [], is.retiredCa > was.retiredCa && "clients need the new ca.crt"),
   ];
 }
 

@@ -95,3 +95,14 @@ test("no container gets a port that another one still has", () => {
   ]);
   expect(refusals(pooled, declared({ port: 6001, readOnlyPort: 6000, pooling: { port: 6002 } }))).toEqual([]);
 });
+
+test("an older declaration does not replace secrets that clients have", () => {
+  const edit = (was: object, is: object) => compare(declared({ rotation: was }), declared({ rotation: is })).list;
+  const danger = expect.stringContaining("rotation: { passwords: 2, certificates: 1, ca: 1, retiredCa: 0 }");
+  expect(edit({ passwords: 2 }, {})).toMatchObject([
+    { cost: "refused", text: "rotation.passwords = 1 (was 2)", danger },
+  ]);
+  expect(edit({ ca: 2, retiredCa: 1 }, {})).toMatchObject([{ cost: "refused", text: "rotation.ca = 1 (was 2)" }]);
+  // Until a rotation is finished, the former authority is still there.
+  expect(edit({ ca: 2, certificates: 2 }, {})).toMatchObject([{ cost: "reload" }]);
+});
