@@ -80,7 +80,12 @@ async function exported(prepared: Prepared, stack: string): Promise<string> {
   try {
     return await pulumi(prepared, ["stack", "export", "--show-secrets", "--stack", stack]);
   } catch (error) {
-    await explainFailure(prepared, stack);
+    if (stacksIn(prepared.project).includes(stack)) await explainFailure(prepared, stack);
+    else if (/incorrect passphrase/.test((error as Error).message)) {
+      throw new UserError(
+        `The passphrase from ${prepared.passphrase.source} does not fit stack ${stack}. Set PULUMI_CONFIG_PASSPHRASE, or PULUMI_CONFIG_PASSPHRASE_FILE, as for \`pulumi up\`.`,
+      );
+    }
     throw error;
   }
 }

@@ -1,8 +1,10 @@
-import { readRecord } from "../apply/record.ts";
+import { type ClusterRecord, readRecord } from "../apply/record.ts";
+import { labels } from "../core/labels.ts";
 import type { ClusterPlan } from "../core/plan.ts";
 import { planCluster } from "../core/planCluster.ts";
 import { loadSpecFromFile } from "../core/read/fromFile.ts";
 import { Container } from "../place/container.ts";
+import { engineAt } from "../place/engineAt.ts";
 import { prepare } from "../toolchain/prepare.ts";
 import { projectDir } from "../toolchain/project.ts";
 import { readStackConfig, stacksIn } from "../toolchain/stack.ts";
@@ -11,7 +13,18 @@ import { readStackConfig, stacksIn } from "../toolchain/stack.ts";
 export async function clusterPlan(stack: string): Promise<ClusterPlan> {
   if (stacksIn(projectDir).includes(stack)) return planCluster(await loadSpecFromFile(projectDir, stack));
   await prepare({ docker: "answers" });
-  const found = await readRecord(new Container(`${stack}-arbiter`));
+  const found = await recordHere(stack);
   if (found === undefined) readStackConfig(projectDir, stack); // says which stacks there are
   return found!.plan;
+}
+
+/** Of its arbiter on the Engine in use. With `hosts`, that has the name of its host in its own. */
+async function recordHere(stack: string): Promise<ClusterRecord | undefined> {
+  const filters = { label: [`${labels.stack}=${stack}`, labels.node] };
+  const containers = await engineAt().listContainers({ all: true, filters });
+  for (const { Id, Labels } of containers) {
+    const found = Labels[labels.node]!.startsWith("arbiter") && (await readRecord(new Container(Id)));
+    if (found) return found;
+  }
+  return undefined;
 }

@@ -171,7 +171,9 @@ export function readStackConfig(project: string, stack: string): StackConfig {
   const file = join(project, "configs", `Pulumi.${stack}.yaml`);
   const text = ifThere(() => readFileSync(file, "utf8"));
   if (text === undefined) {
-    const programs = isInstalled ? " The cluster of a program of your own changes with `pulumi up`." : "";
+    const programs = isInstalled
+      ? " The cluster of a program of your own changes with `pulumi up`; with `hosts`, it is found if DOCKER_HOST is one of them."
+      : "";
     throw new UserError(
       `There is no stack "${stack}": ${file} does not exist. ${stacksMessage(project)} A new stack is a new file beside them.${programs}`,
     );

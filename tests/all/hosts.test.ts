@@ -1,6 +1,9 @@
+import { renameSync } from "node:fs";
+import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { paths } from "../../src/core/paths.ts";
+import { stackConfigPath } from "../../src/core/spec.ts";
 import { engineAt } from "../../src/place/engineAt.ts";
 import { until } from "../../src/place/until.ts";
 import { TestCluster } from "../integration/support/cluster.ts";
@@ -118,6 +121,18 @@ describe.runIf(canHaveHosts)("several hosts", () => {
     await hosts.boot(other);
     await cluster.up();
     expect((await stateOf()).health).toBe("healthy");
+  });
+
+  test("without a stack file, as for a program, `status` finds it on any of its hosts", async () => {
+    const file = join(cluster.directory, stackConfigPath(cluster.name));
+    renameSync(file, `${file}.away`);
+    cluster.before = [...hosts.fromOutside, "env", `DOCKER_HOST=${hosts.docker(2)}`];
+    try {
+      expect((await cluster.run("status")).stdout).toMatch(/pg-1.*pg-3.*healthy/s);
+    } finally {
+      cluster.before = hosts.fromOutside;
+      renameSync(`${file}.away`, file);
+    }
   });
 
   test("a second stack has the same data on the same hosts, and is gone without a trace", async () => {
