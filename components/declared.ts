@@ -5,6 +5,8 @@ import { validateSpec } from "../src/core/read/validate.ts";
 import type { ClusterSpec } from "../src/core/spec.ts";
 import { UserError } from "../src/core/userError.ts";
 import type { ClusterArgs } from "./args.ts";
+import type { Known } from "./lookFirst.ts";
+import { refuseLater } from "./plainArgs.ts";
 
 /** What a stack's file declares, as `loadSpec` reads it. */
 export interface SpecArgs {
@@ -14,15 +16,17 @@ export interface SpecArgs {
   readonly caFile?: string;
 }
 
-export interface Declared {
+export interface Declared extends Known {
   readonly spec: ClusterSpec;
-  /** Before the names of the cluster's resources. Those of a stack file have none, which makes their names API. */
-  readonly prefix: string;
   /** By key, those that are set. */
   readonly secrets: Readonly<Record<string, pulumi.Output<string>>>;
 }
 
+/** The names of the clusters that this program has declared so far. */
+const all = new Set<string>();
+
 export function declaredBy(name: string, args: ClusterArgs | SpecArgs): Declared {
+  all.add(name);
   if ("spec" in args) {
     const config = new pulumi.Config();
     return { spec: args.spec, prefix: "", secrets: secretsOf((key) => config.getSecret(key)) };
@@ -32,8 +36,9 @@ export function declaredBy(name: string, args: ClusterArgs | SpecArgs): Declared
   const stack = `${pulumi.getStack()}-${name}`;
   try {
     const source = `PostgresCluster "${name}"`;
+    refuseLater(args, secretKeys, source);
     const spec = validateSpec({ stack, config, secure: Object.keys(secrets), source });
-    return { spec, prefix: `${name}-`, secrets };
+    return { spec, prefix: `${name}-`, secrets, inProgram: { name, all } };
   } catch (error) {
     throw error instanceof UserError ? new pulumi.RunError(error.message) : error;
   }

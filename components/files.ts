@@ -30,7 +30,7 @@ export function writeFiles(
  * There is an entry for subscribers that are added later, too.
  */
 function writeTo(
-  { parent, spec, plan, secrets, found }: Whole,
+  { part, spec, plan, secrets, found }: Whole,
   place: Place,
   needed: readonly pulumi.Resource[],
   { caCertificate, certificate }: Credentials,
@@ -62,7 +62,7 @@ function writeTo(
   return runHook(
     place.name("files"),
     { task: "provide-files", environment },
-    { parent, dependsOn: [place.config, ...needed], ignoreChanges: ["environment.SETTINGS"] },
+    { ...part, dependsOn: [place.config, ...needed], ignoreChanges: ["environment.SETTINGS"] },
   );
 }
 

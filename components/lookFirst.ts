@@ -17,9 +17,11 @@ import { imageOf } from "../src/place/buildImage.ts";
 import { anyHasNodes, enginesOf } from "../src/place/cluster.ts";
 import { refuseWithoutNetwork } from "../src/place/network.ts";
 import { findDockerHost } from "../src/toolchain/engine.ts";
-import { refuseRenamed } from "../src/toolchain/moved.ts";
+import { type InProgram, refuseRenamed, whyReplacing } from "../src/toolchain/moved.ts";
+import { refuseOlder, refuseStrange } from "../src/toolchain/otherState.ts";
 import { recordedState, removeForgotten } from "../src/toolchain/recover.ts";
 import { refuseOtherEngine } from "../src/toolchain/sameEngine.ts";
+import type { StackState } from "../src/toolchain/state.ts";
 import { refuse } from "./refuse.ts";
 
 export interface Looked {
@@ -27,41 +29,44 @@ export interface Looked {
   readonly said?: readonly string[];
 }
 
+/** How Pulumi knows a cluster. */
+export interface Known {
+  /** Before the names of its resources. Those of a stack file have none, which makes their names API. */
+  readonly prefix: string;
+  /** Undefined for that of a stack file. */
+  readonly inProgram?: InProgram;
+}
+
 /**
  * Looks at the cluster before anything is declared: refuses an edit that would do harm, says in a preview what it costs, and brings back
- * what was stopped. Returns what was found wrong, for the hooks that mend the rest, and what it has said. `prefix`: before the names of
- * its resources.
+ * what was stopped. Returns what was found wrong, for the hooks that mend the rest, and what it has said.
  */
-export async function lookFirst(declared: Declared, prefix: string): Promise<Looked> {
-  const known = process.env[lookedAt];
-  if (known === onlyImage) return { found: "" };
+export async function lookFirst(declared: Declared, known: Known): Promise<Looked> {
+  const found = process.env[lookedAt];
+  if (found === onlyImage) return { found: "" };
   try {
-    if (known === undefined) return await look(declared, prefix);
+    if (found === undefined) return await look(declared, known);
     if (!pulumi.runtime.isDryRun()) await makeReady(declared);
-    return { found: known };
+    return { found };
   } catch (error) {
     const isKnown = error instanceof UserError || (error as NodeJS.ErrnoException).code;
     return isKnown ? refuse(error as Error) : Promise.reject(error);
   }
 }
 
-async function look(declared: Declared, prefix: string): Promise<Looked> {
+async function look(declared: Declared, known: Known): Promise<Looked> {
   const { plan, spec } = declared;
   const isPreview = pulumi.runtime.isDryRun();
   await refuseUnready(plan.stack);
   const [state, foreseen] = await Promise.all([
-    recordedState(pulumi.getStack()),
+    recordedState(stackInFull()),
     foresee(declared, imageOf(spec).name, { isPreview }),
   ]);
   const { refusal, losses, changes, found } = foreseen;
-  refuseRenamed(plan, state.resources, { own: pulumi.getStack(), prefix });
-  // A refresh there would take all of it for gone.
-  const dockerHost = findDockerHost(process.env);
-  if (!isSpread(spec)) await refuseOtherEngine({ dockerHost }, plan.stack, state.resources, `${prefix}engine`);
+  if (state) await refuseUnfitting(state, declared, known);
   if (refusal) throw new UserError(`${plan.stack}: ${refusal}\nNothing was changed.`);
   if (losses.length > 0 && !process.env[allowDataLoss]) {
     const text = renderChanges({ list: losses });
-    const anyway = `${allowDataLoss}=1 pulumi up`;
     throw new UserError(`${plan.stack}: ${text}Nothing was changed. If nobody needs that: ${anyway}`);
   }
   if (isPreview) {
@@ -71,10 +76,32 @@ async function look(declared: Declared, prefix: string): Promise<Looked> {
     if (text) await pulumi.log.info(`${plan.stack}:\n${text}`);
     return { found, ...(text && { said: text.split("\n") }) };
   }
-  await removeForgotten(plan.stack, await enginesOf(plan), state);
+  if (state) await removeForgotten(plan.stack, await enginesOf(plan), state);
   // That of a much earlier version is left to the command that takes it over.
   if (changes || !(await anyHasNodes(plan))) await makeReady(declared);
   return { found };
+}
+
+const anyway = `${allowDataLoss}=1 pulumi up`;
+
+/** Another organization may have a stack of the same name. A backend of one's own has none, and says "organization". */
+function stackInFull(): string {
+  const [organization, stack] = [pulumi.getOrganization(), pulumi.getStack()];
+  return organization === "organization" ? stack : `${organization}/${pulumi.getProject()}/${stack}`;
+}
+
+/** Throws a UserError if this state is not that of the cluster which is there. */
+async function refuseUnfitting(state: StackState, declared: Declared, { prefix, inProgram }: Known): Promise<void> {
+  const { plan, spec } = declared;
+  refuseRenamed(plan, state.resources, { own: pulumi.getStack(), prefix });
+  // A refresh there would take all of it for gone.
+  const dockerHost = findDockerHost(process.env);
+  if (!isSpread(spec)) await refuseOtherEngine({ dockerHost }, plan.stack, state.resources, `${prefix}engine`);
+  await refuseStrange(plan, state, inProgram !== undefined);
+  if (process.env[allowDataLoss]) return;
+  await refuseOlder(state, declared, { prefix, anyway });
+  const why = inProgram && whyReplacing(inProgram, state.resources);
+  if (why) throw new UserError(`${why}\nIf an empty one is what you want: ${anyway}`);
 }
 
 async function makeReady({ plan, spec }: Declared): Promise<void> {

@@ -34,7 +34,7 @@ export interface Outputs {
 }
 
 export function outputsOf(
-  { plan, spec, said }: Whole,
+  { plan, spec, said }: Pick<Whole, "plan" | "spec" | "said">,
   { passwords, roles, caCertificate }: Credentials,
   network: pulumi.Output<string>,
   verification: pulumi.Output<string>,

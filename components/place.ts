@@ -62,7 +62,7 @@ export class Place {
 
   /** `former`: places whose image can be copied. */
   constructor(whole: Whole, host: HostSpec, former: readonly Place[]) {
-    const { parent, spec, plan, found } = whole;
+    const { part, spec, plan, found } = whole;
     this.whole = whole;
     this.host = host;
     this.containers = plan.containers.filter((each) => each.host === host.name);
@@ -72,9 +72,9 @@ export class Place {
       new docker.Provider(
         this.name("host"),
         { ...engineOptions(host.docker), host: found.apply(() => host.docker!) },
-        { parent },
+        part,
       );
-    this.options = { parent, ...(provider && { provider }) };
+    this.options = { ...part, ...(provider && { provider }) };
     this.network = new docker.Network(
       this.name("network"),
       { name: plan.network, driver: "bridge", labels: labelsOf(plan.stack), ...addressesOf(spec) },
@@ -150,13 +150,12 @@ export class Place {
   }
 
   private buildImage(spec: ClusterSpec): pulumi.Output<string> {
-    const { parent } = this.whole;
     const image = imageOf(spec);
     const built = () => this.engine.apply((host) => showBuild(engineAt(host), image).catch(refuse));
     return new docker.RemoteImage(
       this.imageName(spec),
       { name: pulumi.runtime.isDryRun() ? image.name : built(), build: image.build, keepLocally: true },
-      { parent },
+      this.whole.part,
     ).imageId;
   }
 
@@ -175,7 +174,6 @@ export class Place {
 
   /** The same one on every host: built anew, its packages would be of another day. */
   private copyImage(spec: ClusterSpec, former: readonly Place[]): ReturnType<typeof runHook> {
-    const { parent } = this.whole;
     const environment = {
       IMAGE: JSON.stringify(imageOf(spec)),
       FOUND: this.whole.found,
@@ -183,7 +181,7 @@ export class Place {
       ...this.environment,
     };
     const dependsOn = former.slice(0, 1).flatMap(({ imageHooks }) => imageHooks);
-    return runHook(this.imageName(spec), { task: "provide-image", environment }, { parent, dependsOn });
+    return runHook(this.imageName(spec), { task: "provide-image", environment }, { ...this.whole.part, dependsOn });
   }
 }
 

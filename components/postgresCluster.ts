@@ -1,10 +1,11 @@
 import type * as docker from "@pulumi/docker";
 import * as pulumi from "@pulumi/pulumi";
+import { planCluster } from "../src/core/planCluster.ts";
 import { loadSpec } from "../src/core/read/fromPulumi.ts";
 import { Credentials } from "../src/entrance/credentials.ts";
 import type { ClusterArgs } from "./args.ts";
 import { converge } from "./convergence.ts";
-import { declaredBy, type SpecArgs } from "./declared.ts";
+import { type Declared, declaredBy, type SpecArgs } from "./declared.ts";
 import { writeFiles } from "./files.ts";
 import { type Outputs, outputsOf } from "./outputs.ts";
 import { placesOf, volumesOf } from "./place.ts";
@@ -33,19 +34,35 @@ export class PostgresCluster extends pulumi.ComponentResource {
 
   constructor(name: string, args: PostgresClusterArgs, options: pulumi.ComponentResourceOptions = {}) {
     super("postgres-cluster:index:PostgresCluster", name, {}, options);
+    const declared = declaredBy(name, args);
+    // Without an engine, this is a test of the program, with Pulumi's mocks.
+    this.outputs = pulumi.runtime.getEngine() ? this.make(declared) : this.pretend(declared);
+    Object.assign(this, this.outputs);
+    this.registerOutputs({});
+  }
+
+  private make(declared: Declared): Outputs {
     const provider = this.getProvider("docker:index/container:Container") as docker.Provider | undefined;
 
-    const whole = begin(this, declaredBy(name, args), provider); // looks at the cluster that is there
+    const whole = begin(this, declared, provider); // looks at the cluster that is there
     const places = placesOf(whole); // on each host a network, the image, and volumes
     const volumes = volumesOf(whole, places);
-    const credentials = new Credentials(`${whole.prefix}credentials`, whole.spec, { parent: this }, whole.prefix);
+    // Secrets that a refused `up` had made would look like those which the cluster has.
+    const afterLook = { ...whole.part, dependsOn: whole.found.apply((): pulumi.Resource[] => []) };
+    const credentials = new Credentials(`${whole.prefix}credentials`, whole.spec, afterLook, whole.prefix);
     const files = writeFiles(whole, places, volumes, credentials);
     const containers = rollOut(whole, places, volumes, files);
     const proof = converge(whole, places[0]!, credentials, { files: [...files.values()], containers });
 
     // Its environment holds secrets, so Pulumi takes its output for one; it holds none.
-    this.outputs = outputsOf(whole, credentials, places[0]!.network.name, pulumi.unsecret(proof.stdout));
-    Object.assign(this, this.outputs);
-    this.registerOutputs({});
+    return outputsOf(whole, credentials, places[0]!.network.name, pulumi.unsecret(proof.stdout));
+  }
+
+  /** Asks no Docker Engine, and leaves a cluster of the same name alone. */
+  private pretend({ spec, prefix }: Declared): Outputs {
+    const plan = planCluster(spec);
+    const credentials = new Credentials(`${prefix}credentials`, spec, { parent: this }, prefix);
+    const whole = { plan, spec, said: pulumi.output<readonly string[]>([]) };
+    return outputsOf(whole, credentials, pulumi.output(plan.network), pulumi.output(""));
   }
 }

@@ -15,7 +15,7 @@ import type { Whole } from "./whole.ts";
  * The first time, all at once. `files`: what a container finds there when it starts.
  */
 export function rollOut(
-  { parent, plan, prefix, host }: Whole,
+  { part, plan, prefix, host }: Whole,
   places: readonly Place[],
   volumes: Volumes,
   files: ReadonlyMap<Place, command.local.Command>,
@@ -60,7 +60,7 @@ export function rollOut(
     };
     // New nodes need not wait for each other.
     const hook = { task: "await-joined", environment, create: ":" };
-    former = after([runHook(`${prefix}${node.name}-joined`, hook, { parent, dependsOn: [made] })]);
+    former = after([runHook(`${prefix}${node.name}-joined`, hook, { ...part, dependsOn: [made] })]);
   }
   return [...arbiters, ...nodes, ...others.map((each) => make(each))];
 }

@@ -12,6 +12,11 @@ import { recordEngine } from "./recordEngine.ts";
 /** What all parts of a cluster need to know of it. */
 export interface Whole {
   readonly parent: pulumi.Resource;
+  /**
+   * For the parts that `up` replaces or removes in the course of time. `protect` is not for them: while it keeps the proof, which depends
+   * on them all, Pulumi can't remove the cluster.
+   */
+  readonly part: { readonly parent: pulumi.Resource; readonly protect: false };
   readonly spec: ClusterSpec;
   readonly plan: ClusterPlan;
   readonly secrets: Declared["secrets"];
@@ -32,17 +37,19 @@ export interface Whole {
 /** Looks at the cluster that is there, and notes on which Engine it is. `provider`: of Docker, where the program has one for it. */
 export function begin(
   parent: pulumi.Resource,
-  { spec, prefix, secrets }: Declared,
+  { spec, secrets, ...known }: Declared,
   provider: docker.Provider | undefined,
 ): Whole {
+  const { prefix } = known;
   const plan = planCluster(spec);
   const elsewhere = provider ? { DOCKER_HOST: provider.host.apply((host) => host ?? "") } : {};
   // Another Engine than the one in use is its program's matter.
-  const looked = pulumi.output<Looked>(provider && !isSpread(spec) ? { found: "" } : lookFirst({ spec, plan }, prefix));
+  const looked = pulumi.output<Looked>(provider && !isSpread(spec) ? { found: "" } : lookFirst({ spec, plan }, known));
   const found = looked.apply((its) => its.found);
   const said = looked.apply((its) => its.said ?? []);
   const host = found.apply(() => pulumi.output(elsewhere.DOCKER_HOST).apply((host) => host || undefined));
   const beginning = { parent, stack: plan.stack, isInProgram: prefix !== "", host, elsewhere };
   const engine = isSpread(spec) ? undefined : recordEngine(`${prefix}engine`, beginning);
-  return { parent, spec, plan, secrets, prefix, found, said, engine, elsewhere, host };
+  const part = { parent, protect: false } as const;
+  return { parent, part, spec, plan, secrets, prefix, found, said, engine, elsewhere, host };
 }

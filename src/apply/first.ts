@@ -87,7 +87,7 @@ export async function foresee(declared: Declared, image: string, { recorded, isP
 }
 
 /** Of the first arbiter that has one. */
-async function recordOf({ plan }: Declared): Promise<ClusterRecord | undefined> {
+export async function recordOf({ plan }: Declared): Promise<ClusterRecord | undefined> {
   for (const { name } of withRole(plan, "arbiter")) {
     const found = await readRecord(containerOf(plan, name)).catch(unlessSilent);
     if (found) return found;

@@ -22,6 +22,7 @@ import { imageOf } from "../place/buildImage.ts";
 import { Connections } from "../place/sql.ts";
 import { awayIn, leaveOut } from "../toolchain/awayHosts.ts";
 import { refuseRenamed } from "../toolchain/moved.ts";
+import { refuseOlder } from "../toolchain/otherState.ts";
 import { prepare } from "../toolchain/prepare.ts";
 import { projectDir } from "../toolchain/project.ts";
 import { readStackState } from "../toolchain/state.ts";
@@ -50,8 +51,10 @@ export async function preview({ stack, format, diff, rest }: PreviewOptions): Pr
   if (diff) return runPulumi(prepared, ["preview", "--diff", "--stack", stack, ...rest]);
   const declared = { spec, plan: planCluster(spec) };
   const { plan } = declared;
-  const { resources } = await readStackState(prepared, stack);
+  const state = await readStackState(prepared, stack);
+  const { resources } = state;
   refuseRenamed(plan, resources);
+  await refuseOlder(state, declared);
   const applied = appliedBefore(resources);
   const refusal = await whyLost(applied?.plan, plan);
   if (refusal) {
@@ -72,10 +75,11 @@ export async function preview({ stack, format, diff, rest }: PreviewOptions): Pr
   const differs = sayDifferences(foreseen);
   const risks = applied ? await warningsOf(applied.plan, changes) : [];
   const now = applied ? await presentState(applied.plan, [...differs, ...risks]) : [];
+  const count = new Set(steps.map(({ urn }) => urn)).size; // a refresh lists each once more
   const notes = [
     !applied && !isNew && "the first `up` has not come to its end: it goes on where it stopped",
     changes.list.length === 0 && differs.join("; "),
-    changes.list.length + edited.length === 0 && `nothing changes: ${steps.length} resources stay as they are`,
+    changes.list.length + edited.length === 0 && `nothing changes: ${count} resources stay as they are`,
   ];
   const note = notes.find((each) => each);
   const lines = isNew ? [`+ ${edited.length} resources: a new cluster`] : edited.flatMap(describe);

@@ -18,6 +18,7 @@ import { enginesOf } from "../place/cluster.ts";
 import { Connections } from "../place/sql.ts";
 import { awayIn, forgetAway, leaveOut } from "../toolchain/awayHosts.ts";
 import { refuseRenamed } from "../toolchain/moved.ts";
+import { refuseOlder } from "../toolchain/otherState.ts";
 import { prepare } from "../toolchain/prepare.ts";
 import { projectDir } from "../toolchain/project.ts";
 import { recoverInterrupted } from "../toolchain/recover.ts";
@@ -42,6 +43,7 @@ export async function up({ rest, ...wish }: UpOptions): Promise<number> {
   await refuseUnready(stack);
   const plan = planCluster(spec);
   const prepared = await prepare({ pulumi: true, docker: "install", baseImage: true, stack });
+  if (!wish.allowDataLoss) await refuseOlder(await readStackState(prepared, stack), { spec, plan });
   const recovered = await recoverInterrupted(prepared, stack, await enginesOf(plan));
   let { resources } = await readStackState(prepared, stack);
   let yes = wish.yes;

@@ -1,4 +1,4 @@
-import { run } from "../core/command.ts";
+import { named, run } from "../core/command.ts";
 import type { ClusterPlan } from "../core/plan.ts";
 import { UserError } from "../core/userError.ts";
 import type { RecordedResource } from "./state.ts";
@@ -23,6 +23,29 @@ export function refuseRenamed(
       `To have the data in a cluster of the new name, do that, and then: ${run("restore")} --stack ${before} --as ${own}`,
     ].join("\n"),
   );
+}
+
+/** A cluster in a program of somebody's own. */
+export interface InProgram {
+  readonly name: string;
+  /** The names of all clusters there. */
+  readonly all: ReadonlySet<string>;
+}
+
+/**
+ * Why a new cluster is not made: the state has one that is declared no more, which Pulumi would remove, and clients would get an empty
+ * database. An alias does not help, since volumes are found by their names. Undefined if that is not so.
+ */
+export function whyReplacing({ name, all }: InProgram, resources: readonly RecordedResource[]): string | undefined {
+  const hook = /:PostgresCluster\$command:local:Command::(.+)-convergence$/;
+  const proven = resources.flatMap(({ urn }) => hook.exec(urn)?.[1] ?? []);
+  const gone = proven.filter((each) => !all.has(each));
+  if (proven.includes(name) || gone.length === 0) return undefined;
+  return [
+    `PostgresCluster "${name}" would begin with an empty database, and "${gone.join('", "')}" would be removed. Nothing was changed.`,
+    "A cluster keeps its name, after which its data is called: Docker can't rename volumes. Give it the former one again.",
+    `To have the data under the new name, declare both, and copy it: ${named("import")}`,
+  ].join("\n");
 }
 
 /**

@@ -39,10 +39,10 @@ export async function recoverInterrupted(
   return pending.length > 0 ? ["--refresh"] : [];
 }
 
-/** For Pulumi's program: what its stack's state has recorded before this run. Empty if nobody can ask Pulumi there. */
-export async function recordedState(stack: string): Promise<StackState> {
-  const text = await runCommand("pulumi", ["stack", "export", "--stack", stack]).catch(() => "{}");
-  return parseStackState(text);
+/** For Pulumi's program: what its stack's state has recorded before this run. Undefined if nobody can ask Pulumi there. */
+export async function recordedState(stack: string): Promise<StackState | undefined> {
+  const text = await runCommand("pulumi", ["stack", "export", "--stack", stack]).catch(() => undefined);
+  return text === undefined ? undefined : parseStackState(text);
 }
 
 /** How long PostgreSQL may take to shut down, in seconds. */
@@ -57,26 +57,35 @@ const stopTimeout = 120;
 export async function removeForgotten(
   stack: string,
   engines: readonly Docker[],
-  { resources, pending }: StackState,
+  state: StackState,
   progress: Progress = createProgress(),
 ): Promise<ReadonlySet<string>> {
+  const { known, forgotten } = await compareWithState(stack, engines, state);
+  for (const { kind, name, remove } of forgotten) {
+    await progress.step(`Removing the ${kind} ${name}, which Pulumi does not know and makes anew`, remove);
+  }
+  return known;
+}
+
+/** What a stack has on Docker, beside its state. `strangers`: the names of containers of which that has never heard. */
+export async function compareWithState(stack: string, engines: readonly Docker[], { resources, pending }: StackState) {
   // What waits for its replacement was deleted, as far as Pulumi knows.
   const known = new Set(resources.flatMap(({ id, pendingReplacement }) => (pendingReplacement ? [] : (id ?? []))));
   const creating = pending.filter(({ type }) => type === "creating").map(({ resource }) => resource);
   const names = new Set(creating.flatMap(({ inputs }) => inputs?.name ?? []));
   const hooks = resources.filter(({ urn }) => urn.endsWith("convergence")); // a program may have several clusters
-  const verified = hooks.map(({ inputs }) => inputs?.environment?.CONTAINERS).join(" ");
+  const verified = hooks.flatMap(({ inputs }) => inputs?.environment?.CONTAINERS?.split(" ") ?? []);
   const { containers, networks } = await objectsOf(stack, engines);
-  const knewSome = containers.some(({ id }) => verified.split(" ").includes(id));
+  const knewSome = containers.some(({ id }) => verified.includes(id));
   const knowsSome = knewSome || [...containers, ...networks].some(({ id }) => known.has(id));
   const forgotten = [
     ...containers.filter(({ name }) => knowsSome || names.has(name)),
     ...networks.filter(({ name }) => knewSome || names.has(name)),
   ].filter(({ id }) => !known.has(id));
-  for (const { kind, name, remove } of forgotten) {
-    await progress.step(`Removing the ${kind} ${name}, which Pulumi does not know and makes anew`, remove);
-  }
-  return known;
+  const strangers = containers
+    .filter(({ id, name }) => !known.has(id) && !verified.includes(id) && !names.has(name))
+    .map(({ name }) => name);
+  return { known, knowsSome, forgotten, strangers };
 }
 
 /** A container or network of a stack, whoever recorded it. */

@@ -94,6 +94,28 @@ export const { verification, changes } = cluster;
     writeFileSync(file, text);
   });
 
+  test("refuses a state that is older than the cluster or empty, also the second time", async () => {
+    const save = async (name: string) => {
+      const file = join(cluster.directory, `${name}.json`);
+      await cluster.pulumi("stack", "export", "--file", file);
+      return file;
+    };
+    const older = await save("older");
+    edit(", rotation: { passwords: 2 }");
+    await up();
+    const present = await save("present");
+    await cluster.pulumi("stack", "import", "--file", older);
+    const atOnce = () => cluster.pulumi("up", "--yes", "--skip-preview");
+    await expect(atOnce()).rejects.toThrow("its passwords");
+    await expect(atOnce()).rejects.toThrow("its passwords");
+    const state = JSON.parse(readFileSync(older, "utf8"));
+    writeFileSync(older, JSON.stringify({ ...state, deployment: { ...state.deployment, resources: [] } }));
+    await cluster.pulumi("stack", "import", "--file", older);
+    await expect(atOnce()).rejects.toThrow("has containers that Pulumi's state does not know");
+    await cluster.pulumi("stack", "import", "--file", present);
+    expect(await cluster.pulumi("preview")).toMatch(/Resources:\s+\d+ unchanged/);
+  });
+
   test("goes on where a run was killed", async () => {
     const leader = await primary();
     const other = leader === "pg-1" ? "pg-2" : "pg-1";

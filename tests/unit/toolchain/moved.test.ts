@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { refusalOfMoved, refuseRenamed } from "../../../src/toolchain/moved.ts";
+import { refusalOfMoved, refuseRenamed, whyReplacing } from "../../../src/toolchain/moved.ts";
 
 const own = "postgres-cluster:index:PostgresCluster";
 
@@ -25,4 +25,17 @@ test("a stack that was renamed is told its former name, of which its data is", (
   refuseRenamed(now("new"), made("network", "new"));
   refuseRenamed(now("new-orders"), made("stock-network", "old-stock"), program);
   refuseRenamed(now("new"), []);
+});
+
+test("a new cluster does not take the place of one that is declared no more", () => {
+  const type = "command:local:Command";
+  const why = (all: readonly string[], proven: readonly string[]) => {
+    const hooks = proven.map((name) => ({ urn: `urn:pulumi:dev::shop::${own}$${type}::${name}-convergence`, type }));
+    return whyReplacing({ name: "main", all: new Set(all) }, hooks);
+  };
+  expect(why(["main"], ["db"])).toContain('"db" would be removed');
+  // The first one; one is added; one is removed.
+  expect(why(["main"], [])).toBeUndefined();
+  expect(why(["db", "main"], ["db"])).toBeUndefined();
+  expect(why(["main"], ["db", "main"])).toBeUndefined();
 });
