@@ -33,6 +33,8 @@ export function rollOut(
     return new docker.Container(`${prefix}${planned.name}`, containerArgs(common, planned), {
       ...place.options,
       deleteBeforeReplace: true,
+      // An Engine adds its own defaults (daemon.json), for which every `up` would replace the container.
+      ignoreChanges: ["logOpts", "ulimits"],
       dependsOn: pulumi.output(former).apply((each) => [files.get(place)!, ...each]),
     });
   };
