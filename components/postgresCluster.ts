@@ -7,6 +7,7 @@ import type { ClusterArgs } from "./args.ts";
 import { converge } from "./convergence.ts";
 import { type Declared, declaredBy, type SpecArgs } from "./declared.ts";
 import { writeFiles } from "./files.ts";
+import { isMocked } from "./isMocked.ts";
 import { type Outputs, outputsOf } from "./outputs.ts";
 import { placesOf, volumesOf } from "./place.ts";
 import { rollOut } from "./rollOut.ts";
@@ -35,8 +36,7 @@ export class PostgresCluster extends pulumi.ComponentResource {
   constructor(name: string, args: PostgresClusterArgs, options: pulumi.ComponentResourceOptions = {}) {
     super("postgres-cluster:index:PostgresCluster", name, {}, options);
     const declared = declaredBy(name, args);
-    // Without an engine, this is a test of the program, with Pulumi's mocks.
-    this.outputs = pulumi.runtime.getEngine() ? this.make(declared) : this.pretend(declared);
+    this.outputs = isMocked() ? this.pretend(declared) : this.make(declared);
     Object.assign(this, this.outputs);
     this.registerOutputs({});
   }

@@ -8,6 +8,7 @@ import { PostgresCluster } from "../../components/postgresCluster.ts";
 import { parseStackFile } from "../../src/core/read/fromFile.ts";
 import { validateSpec } from "../../src/core/read/validate.ts";
 
+vi.mock("../../components/isMocked.ts", () => ({ isMocked: () => false }));
 vi.mock("../../components/lookFirst.ts", () => ({ lookFirst: async () => "" }));
 vi.mock("../../src/toolchain/sameEngine.ts", () => ({ engineInUse: async () => "ENGINE (host)" }));
 vi.mock("../../src/place/cluster.ts", async (original) => ({ ...(await original<object>()), hasNodes: async () => true }));
