@@ -129,15 +129,20 @@ export async function ensureRoles(
 }
 
 /**
- * An owner may have all sessions of his database work as himself (`alter database … set role`). What is said of a role takes precedence, so
- * the superuser stays one: in each program, in each copy of the data, and in the commands that people are told to type.
+ * An owner may have all sessions of his database work as himself (`alter database … set role`), and time-outs are meant for applications.
+ * What is said of a role takes precedence: so this holds in each program, in each copy of the data, and in the commands that people are
+ * told to type.
  */
+const superuserSettings = ["role=none", "statement_timeout=0", "transaction_timeout=0"];
+
 async function keepSuperuser(client: Client, mend: Mend): Promise<void> {
-  const { rowCount } = await client.query(
-    "select from pg_db_role_setting where setrole = 'postgres'::regrole and setdatabase = 0 and 'role=none' = any(setconfig)",
+  const { rows } = await client.query<{ setconfig: string[] }>(
+    "select setconfig from pg_db_role_setting where setrole = 'postgres'::regrole and setdatabase = 0",
   );
-  if (rowCount === 0)
-    await mend("role postgres: role = none", () => client.query("alter role postgres set role = none"));
+  const lacking = superuserSettings.filter((each) => !rows[0]?.setconfig.includes(each));
+  if (lacking.length === 0) return;
+  const statements = lacking.map((each) => `alter role postgres set ${each}`);
+  await mend(`role postgres: ${lacking.join(", ")}`, () => inOne(client, statements));
 }
 
 /** Many an administrator revokes this right from everybody but a database's owner. Passes over what is not there, or half dropped. */

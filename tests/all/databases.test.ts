@@ -102,6 +102,9 @@ test("what an owner does to his database takes no rights from the cluster's tool
   await cluster.up();
   await query(app, "create table items (at vector(2))");
   await cluster.run("backup");
+  await query(app, "alter database app set statement_timeout = '1s'");
+  await cluster.shell("pg-1", "psql -d app -c 'select pg_sleep(1.5)'"); // as advice is typed
+  await query(app, "alter database app reset statement_timeout");
   await query(app, 'create unlogged table "€" as select 1');
   await query(app, "alter database app set client_encoding = LATIN1");
   expect((await cluster.run("status")).stdout).toMatch(/: healthy/);
