@@ -30,8 +30,11 @@ export class Webhook implements Disposable {
 
   static async start(): Promise<Webhook> {
     const { IPAM } = await new Docker().getNetwork("bridge").inspect();
+    const { Gateway, Subnet } = IPAM!.Config![0]!;
+    // An Engine that has started only once does not name it.
+    const gateway = Gateway ?? Subnet!.replace(/0\/\d+$/, "1");
     const server = createServer();
-    await new Promise<void>((listens) => server.listen(0, IPAM!.Config![0]!.Gateway!, listens));
+    await new Promise<void>((listens) => server.listen(0, gateway, listens));
     return new Webhook(server);
   }
 
