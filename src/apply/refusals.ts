@@ -1,6 +1,8 @@
 import type { Changes, Declared } from "../core/changes/compare.ts";
 import type { ClusterPlan } from "../core/plan.ts";
 import { leftBehind } from "../nodes/losses.ts";
+import { whyTooLittleMemory } from "../nodes/memory.ts";
+import { whyUntried } from "../nodes/untried.ts";
 import { lackOfRoom, lostData } from "../nodes/volumes.ts";
 import { Connections } from "../place/sql.ts";
 import { recordedData } from "../toolchain/dataRecord.ts";
@@ -11,9 +13,17 @@ export async function whyLost(former: ClusterPlan | undefined, plan: ClusterPlan
 }
 
 /** Why an edit can't be applied to the cluster as it is now; undefined if it can. */
-export async function whyNotNow(former: Declared, { plan }: Declared, changes: Changes): Promise<string | undefined> {
+export async function whyNotNow(
+  former: Declared,
+  { plan, spec }: Declared,
+  changes: Changes,
+): Promise<string | undefined> {
+  const tooLittle = whyTooLittleMemory(former.spec, spec);
+  if (tooLittle) return tooLittle;
+  await using connections = new Connections();
+  const untried = await whyUntried(former.plan, connections);
+  if (untried) return untried;
   if (changes.list.some(({ cost }) => cost === "rename")) {
-    await using connections = new Connections();
     const why = await leftBehind(former.spec.database, plan, connections);
     if (why) return why;
   }

@@ -93,7 +93,10 @@ async function refuseFewerThanPrepared(
   );
 }
 
-/** Every node runs with the expected values, says that it needs a restart for them, or has a value of its own. */
+const alteredSettings = `select json_object_agg(name, setting) as altered from pg_file_settings
+  where sourcefile like '%/postgresql.auto.conf' and name is not null`;
+
+/** Every node runs with the expected values, says that it needs a restart for them, or has a value of its own: also by ALTER SYSTEM, which the proof names. */
 async function awaitTakenUp(
   patroni: Patroni,
   connections: Connections,
@@ -107,11 +110,13 @@ async function awaitTakenUp(
       const found = await Promise.all(
         patroni.scope.nodes.map(async (node) => {
           const pending = members.find(({ name }) => name === node)?.pending_restart_reason ?? {};
-          const running = await connections.useIfUp(patroni.container(node), (client) =>
-            valuesOf(client, [...expected.keys()]),
-          );
-          if (running === undefined) return [`${node}: its server does not answer`];
-          const own = parseOnce(files[`${node}/node.yml`]!).postgresql.parameters ?? {};
+          const said = await connections.useIfUp(patroni.container(node), async (client) => ({
+            running: await valuesOf(client, [...expected.keys()]),
+            altered: (await client.query(alteredSettings)).rows[0].altered,
+          }));
+          if (said === undefined) return [`${node}: its server does not answer`];
+          const { running, altered } = said;
+          const own = { ...parseOnce(files[`${node}/node.yml`]!).postgresql.parameters, ...altered };
           // A server knows the parameters of a library only once it has loaded that.
           const awaitsLibrary = (name: string) => "shared_preload_libraries" in pending && !running.has(name);
           return [...expected]

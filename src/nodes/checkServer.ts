@@ -6,6 +6,7 @@ import { examineAccess } from "../entrance/clients.ts";
 import { declaredSettings, type Evidence, membersOf, parseOnce, reloadOf, scopeOf } from "../health/evidence.ts";
 import { type Finding, fail, note, pass } from "../health/finding.ts";
 import type { Server } from "../health/server.ts";
+import { lackOfMemory, remedyOfMemory } from "./memory.ts";
 import { type Member, pendingChanges } from "./patroni.ts";
 
 export function examineServer(evidence: Evidence, node: string, server: Server): Finding[] {
@@ -46,6 +47,9 @@ function examineParameters(evidence: Evidence, node: string, server: Server): Fi
     const what = `${name} is ${running[name.toLowerCase()] ?? "not set"}, not ${value}`;
     found(what, name.toLowerCase() in server.startedWith ? restart : reload);
   }
+  const { memory } = plan.nodes.find(({ name }) => name === node)!.resources;
+  const lack = lackOfMemory(memory, wanted.shared_buffers?.toString());
+  if (lack) found(lack, remedyOfMemory);
   if (waiting.length > 0) found(`a restart is needed for ${waiting.join(", ")}`, up);
   if (server.errors.length > 0) found(server.errors.join("; "), up);
   if (server.altered.length > 0) {
