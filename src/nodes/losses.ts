@@ -23,6 +23,8 @@ export interface Database {
   readonly slots: readonly string[];
   /** Tables that its owner can't change, since they are somebody else's, with whose. */
   readonly foreign: readonly { readonly name: string; readonly owner: string }[];
+  /** Indexes that are not valid, and on whose table nobody works who could make them so. */
+  readonly invalid?: readonly string[];
   /** Its owner, as SQL. */
   readonly owner: string;
   /** Whether a library of another version sorted the indexes of columns without a collation of their own. */
@@ -45,6 +47,10 @@ select jsonb_build_object(
     where relkind in ('r', 'p', 'v', 'm', 'f') and c.oid >= 16384 and not pg_has_role(datdba, relowner, 'usage')
       and relnamespace::regnamespace::text !~ '^(pg_|postgres_cluster(_upgrade)?$)' and not exists (select from pg_depend
         where classid = 'pg_class'::regclass and objid = c.oid and deptype = 'e')`)},
+  'invalid', ${list(`select indexrelid::regclass::text from pg_index join pg_class c on c.oid = indexrelid
+    where not indisvalid and relkind = 'i' and not exists (select from pg_locks l join pg_stat_activity a using (pid)
+      where a.datname = current_database() and backend_type = 'client backend'
+        and relation = indrelid and mode = 'ShareUpdateExclusiveLock')`)},
   'outdated', coalesce(datcollversion <> pg_database_collation_actual_version(oid), false),
   'collations', ${list(`select jsonb_build_object('name', format('%s.%I', collnamespace::regnamespace, collname),
       'indexes', jsonb_agg(indexrelid::regclass::text))

@@ -11,6 +11,7 @@ import { withConnection } from "../place/sql.ts";
 import { until } from "../place/until.ts";
 import { lossesOf } from "./losses.ts";
 import { type Answer, askPatroni, leads, type Member } from "./patroni.ts";
+import { longWork } from "./work.ts";
 
 /** Milliseconds for a server to write what it has in memory: some GB, on a slow disk. */
 const patience = 15 * 60_000;
@@ -92,7 +93,11 @@ export async function prepareStop(
   }
   const timer = setTimeout(() => say(`${leader} writes a checkpoint first`), 2_000);
   const query = { text: "checkpoint", query_timeout: patience } as QueryConfig;
-  await withConnection(container, (client) => client.query(query)).finally(() => clearTimeout(timer));
+  const work = await withConnection(container, async (client) => {
+    await client.query(query);
+    return longWork(client);
+  }).finally(() => clearTimeout(timer));
+  for (const each of work) say(`${leader} cuts off ${each}`);
 }
 
 /** An earlier version's image lacks it. */

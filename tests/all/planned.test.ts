@@ -103,6 +103,39 @@ test("another node leads, and nothing is lost without a word", async () => {
   expect(JSON.stringify(await cluster.sql(other(first), read, "app"))).toContain("id[integer]:2");
 });
 
+test("an index whose build an edit cuts off is named before, and afterwards", async () => {
+  await using cluster = await startCluster("async", { nodes: [{ name: "pg-1" }], backups: { enabled: false } });
+  const connectionString = await cluster.connectionString();
+  const [writer, migration] = [new pg.Client({ connectionString }), new pg.Client({ connectionString })];
+  for (const client of [writer, migration]) await client.on("error", () => {}).connect();
+  await writer.query("create table users (mail text)");
+  await writer.query("begin; insert into users values ('a')");
+  const cutOff = expect(migration.query("create unique index concurrently mails on users (mail)")).rejects.toThrow();
+  const begun = async () => (await cluster.sql("pg-1", "select from pg_class where relname = 'mails'", "app"))[0];
+  await until(begun, { timeout: 30_000, onTimeout: () => new Error("the build does not begin") });
+  expect((await cluster.run("status")).stdout).not.toContain("invalid");
+
+  await cluster.sql("pg-1", "alter system set shared_preload_libraries = 'pg_stat_statements,auto_explain'");
+  follow((await cluster.try("preview")).stdout, "Take it back.*\n *");
+  // What is in force already holds nothing up: the proof names it.
+  await cluster.sql("pg-1", "alter system set work_mem = '16MB'");
+  cluster.configure({ parameters: { max_connections: 120, work_mem: "32MB" } });
+  expect((await cluster.run("preview")).stdout).toContain("On pg-1, this edit cuts off the build of an index");
+  const { stdout, stderr } = await cluster.try("up", "--yes");
+  await cutOff;
+  follow(`${stdout}${stderr}`, "set by ALTER SYSTEM: work_mem = 16MB\n.*then ");
+  follow((await cluster.run("status")).stdout, "are invalid.*: public.mails\n.*What to do: ");
+  expect((await cluster.run("status")).stdout).not.toContain("invalid");
+});
+
+test("a backup takes longer than clients may", async () => {
+  const parameters = { idle_session_timeout: "1s", statement_timeout: "1s", transaction_timeout: "1s" };
+  await using cluster = await startCluster("async", { nodes: [{ name: "pg-1" }], parameters });
+  await cluster.sql("pg-1", "create table orders as select generate_series(1, 100000) as id", "app");
+  const { exitCode, stderr } = await cluster.try("backup", "--full");
+  expect(exitCode, stderr).toBe(0);
+});
+
 test("nobody gets an empty database in place of his data", async () => {
   await using cluster = await startCluster("async", { nodes: [{ name: "pg-1" }] });
   await cluster.sql("pg-1", "create table orders as select 1 as id", "app");
