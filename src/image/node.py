@@ -11,7 +11,7 @@ import subprocess
 import sys
 
 import yaml
-from programs import be_first_process
+from programs import UNHURRIED, be_first_process
 
 NAME = socket.gethostname()
 CONFIG = f"/etc/postgres-cluster/{NAME}"
@@ -41,7 +41,7 @@ if __name__ == "__main__":
         if not os.path.lexists(link):
             os.symlink(target, link)
     if os.getpid() == 1:
-        be_first_process(["nice", "pgbackrest", "server"])
+        be_first_process(["env", f"PGOPTIONS={UNHURRIED}", "nice", "pgbackrest", "server"])
     # Patroni's list of PostgreSQL's parameters takes a quarter of its start, unless C reads it.
     yaml.SafeLoader = yaml.CSafeLoader
     import patroni_changes

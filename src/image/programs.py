@@ -15,6 +15,13 @@ from typing import Any
 
 Say = Callable[[str], None]
 
+# As in PGOPTIONS. The time-outs that a cluster has for its clients are not for a backup or a rewind, which take as long as the data is
+# large, and whose sessions are idle meanwhile.
+UNHURRIED = " ".join(
+    f"-c {each}_timeout=0"
+    for each in ("idle_in_transaction_session", "idle_session", "lock", "statement", "transaction")
+)
+
 
 class Failure(Exception):
     """Something that the user has to know, in the words of the program that failed. What others decide by is the `code`."""

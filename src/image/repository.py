@@ -11,7 +11,7 @@ import time
 import urllib.parse
 from typing import Any, NamedTuple
 
-from programs import Failure, execute, read_text, run, write_text
+from programs import UNHURRIED, Failure, execute, read_text, run, write_text
 from wal import History, is_file, position, restorable_since, segment
 
 CONFIG = "/etc/postgres-cluster"
@@ -352,13 +352,14 @@ def connect(stanza: str, database: str, **how: str) -> Any:
         **{key: ",".join(each[key] for each in servers) for key in ("host", "port")},
         "dbname": database,
         "user": "backup",
+        "client_encoding": "UTF8",
         "target_session_attrs": "read-write",
         "connect_timeout": "10",
         "sslmode": "verify-full",
         "sslrootcert": f"{CONFIG}/tls/ca.crt",
         "sslcert": certificate,
         "sslkey": certificate,
-        "options": "-c default_transaction_isolation=repeatable\\ read -c default_transaction_read_only=off -c lock_timeout=5s -c statement_timeout=300s -c search_path=",
+        "options": f"{UNHURRIED} -c default_transaction_isolation=repeatable\\ read -c default_transaction_read_only=off -c lock_timeout=5s -c statement_timeout=300s -c search_path=",
     }
     try:
         return psycopg2.connect(**{**options, **how})

@@ -18,7 +18,7 @@ from collections.abc import Callable
 from typing import Any, NoReturn
 
 import tablespaces
-from programs import execute, read_text, write_text
+from programs import UNHURRIED, execute, read_text, write_text
 from replacing import wrap
 from wal import SEGMENT, as_lsn, is_file, position, segment
 
@@ -29,7 +29,7 @@ FORCED = "forced_failovers"
 
 def main():
     # Patroni asks for a session that may write, and the new primary's may begin otherwise: by a parameter, or during an upgrade.
-    os.environ["PGOPTIONS"] = f"{os.environ.get('PGOPTIONS', '')} -c default_transaction_read_only=off"
+    os.environ["PGOPTIONS"] = f"{os.environ.get('PGOPTIONS', '')} {UNHURRIED} -c default_transaction_read_only=off"
     data = arguments[arguments.index("-D") + 1]
     fork = find_fork()
     if fork is None:
