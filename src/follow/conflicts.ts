@@ -39,7 +39,8 @@ export function conflictsIn(log: string): Conflict[] {
       part = key;
     }
   }
-  return messages.filter(isWorkers).map(({ ERROR = "", DETAIL, CONTEXT = "" }) => {
+  return messages.filter(isWorkers).map(({ ERROR = "", WARNING, HINT, DETAIL, CONTEXT = "" }) => {
+    if (WARNING) return { message: WARNING, ...(HINT && { detail: HINT }) };
     const table =
       /for replication target relation "([^"]+)"/.exec(CONTEXT)?.[1] ??
       /target relation "([^"]+)"/.exec(ERROR)?.[1] ??
@@ -53,8 +54,12 @@ export function conflictsIn(log: string): Conflict[] {
   });
 }
 
+/** A worker that can't start counts as no error: there is only this warning. */
+export const noWorker = /^out of (background|logical replication) worker slots/;
+
 /** A session's error includes the statement that it ran, a worker's does not. */
-function isWorkers({ ERROR, CONTEXT = "", STATEMENT }: Record<string, string>): boolean {
+function isWorkers({ ERROR, WARNING = "", CONTEXT = "", STATEMENT }: Record<string, string>): boolean {
+  if (noWorker.test(WARNING)) return true;
   if (ERROR === undefined || STATEMENT !== undefined) return false;
   return (
     CONTEXT.includes("processing remote data for replication origin") ||
@@ -85,8 +90,10 @@ export function remedyFor(
   const log = container.typed("logs --tail 50");
   if (conflict === undefined) return `its log may say why: ${log}`;
   const { message, table, detail = "" } = conflict;
+  if (noWorker.test(message))
+    return `raise it among the \`parameters\` in ${stackConfigPath(plan.stack)}, and run \`up\``;
   if (
-    /binary data|binary (in|out)put function|relation ".*" does not exist|missing replicated column|not-null/.test(
+    /binary data|binary (in|out)put function|relation ".*" does not exist|missing replicated column|not-null|violates check|^invalid input|out of range|^value too long|^numeric field overflow/.test(
       message,
     )
   ) {
@@ -94,6 +101,11 @@ export function remedyFor(
   }
   if (/^(type|function|operator|access method|operator class|foreign-data wrapper) .* does not exist/.test(message)) {
     return `${declareExtension(plan)}. Its log says more: ${log}`;
+  }
+  const [, referring, truncated] = /^Table "(.+)" references "(.+)"\.$/s.exec(detail) ?? [];
+  if (referring && truncated) {
+    const allow = `select postgres_cluster.allow_truncate(${[truncated, referring].map(pg.escapeLiteral).join(", ")})`;
+    return `drop the foreign keys to ${truncated} that are in the way on ${node}; their rows stay: ${psql(container, plan, allow)}`;
   }
   if (table === undefined) return `remove the cause; its log says more: ${log}`;
   const name = sqlName(table);

@@ -94,14 +94,20 @@ create or replace function postgres_cluster.send_drop(tag text, context text) re
 declare
   statement text := postgres_cluster.running_statement(postgres_cluster.running_string(context), tag);
   gone record;
+  keeping text;
 begin
+  if tag = 'DROP SCHEMA' and statement ~* '\mcascade\M' then
+    keeping := (select format('select postgres_cluster.keep_tables(%L, %L); ', array_agg(object_name) filter (where object_type = 'schema'),
+                              coalesce(array_agg(object_identity) filter (where object_type = 'table'), '{}'))
+                  from pg_event_trigger_dropped_objects());
+  end if;
   for gone in
     select case tag when 'DROP OWNED' then 'DROP ' || object_type else tag end as command, string_agg(object_identity, ', ') as names
       from pg_event_trigger_dropped_objects()
      where original and not is_temporary and not coalesce(postgres_cluster.is_own(schema_name), false)
      group by 1
   loop
-    perform postgres_cluster.send(concat(gone.command, ' if exists ', gone.names, case when statement ~* '\mcascade\M' then ' cascade' end));
+    perform postgres_cluster.send(concat(keeping, gone.command, ' if exists ', gone.names, case when statement ~* '\mcascade\M' then ' cascade' end));
   end loop;
   if tag = 'DROP INDEX' then
     perform postgres_cluster.identify_rows(oid) from pg_class where relreplident = 'i' and pg_get_replica_identity_index(oid) is null;
@@ -129,6 +135,7 @@ begin
   if roles is not null then perform postgres_cluster.send(format('select postgres_cluster.make_roles(%L)', roles)); end if;
   perform postgres_cluster.send(statement);
   if tag ~ 'TABLE|SCHEMA|SELECT INTO' then perform postgres_cluster.send_tables(tag, changed); end if;
+  if tag = 'ALTER TABLE' and statement ~* '\mattach\s+partition\M' then perform postgres_cluster.send_attached(changed); end if;
 end $$;
 
 -- Whoever owns it. True also if they were deleted just now.
@@ -151,6 +158,10 @@ begin
   for target in select oid from pg_class where oid = any(changed) and relkind in ('r', 'p') loop
     perform postgres_cluster.identify_rows(target);
     continue when tag <> 'ALTER TABLE';
+    -- Rows arrive without what `columns` leaves out.
+    perform postgres_cluster.send(format('alter table %s alter column %I drop not null', target, attname)) from pg_attribute
+      where attrelid = target and attnum > 0 and attnotnull and not (attisdropped or atthasdef) and attidentity = ''
+        and exists (select from pg_publication_rel where prrelid = target and attnum <> all(prattrs));
     for computed in select * from postgres_cluster.computed_values(target) loop
       if computed.value is not null then
         perform postgres_cluster.send(
@@ -162,6 +173,28 @@ begin
     end loop;
   end loop;
   perform set_config('postgres_cluster.rewritten', '', true);
+end $$;
+
+-- PostgreSQL sends none of the rows that a table has when it becomes a partition of a published one, unless it was published itself.
+create or replace function postgres_cluster.send_attached(changed oid[]) returns void language plpgsql security definer
+  set search_path = '' set session_replication_role = replica as $$
+declare attached record;
+begin
+  for attached in
+    select inhrelid::regclass as relation, bool_and(pubdelete) as replaceable
+      from (select * from pg_inherits i where inhparent = any(changed) and age(i.xmin) <= age(pg_current_xact_id()::xid)
+               and inhrelid in (select relation from pg_locks where pid = pg_backend_pid()) order by cmin::text::bigint desc limit 1) newest
+     cross join pg_partition_ancestors(inhparent) join pg_publication_rel on prrelid = relid join pg_publication p on p.oid = prpubid
+     where not exists (select from pg_publication_rel where prrelid = inhrelid) and postgres_cluster.has_rows(inhrelid) group by 1
+  loop
+    if attached.replaceable then
+      perform postgres_cluster.identify_rows(relid) from pg_partition_tree(attached.relation) where isleaf;
+      perform postgres_cluster.replace_rows(attached.relation);
+    else
+      raise warning 'subscribers do not get the rows that % has, since deletes are not published', attached.relation
+        using hint = 'Attach a partition while it is empty, and fill it then.';
+    end if;
+  end loop;
 end $$;
 
 -- Sends rows as they are now, by deleting and inserting them. No trigger and no foreign key hears of it.
@@ -178,7 +211,9 @@ begin
 end $$;
 create or replace function postgres_cluster.replace_rows(target regclass) returns void language plpgsql security definer set search_path = '' as $$
 begin
-  execute (select format('with gone as (delete from %s returning %s) insert into %1$s (%2$s) overriding system value table gone',
+  -- Counted, so that all are gone before the first comes back: without a key, a subscriber would delete it in place of an equal one.
+  execute (select format('with gone as (delete from %s returning %s) insert into %1$s (%2$s) overriding system value
+                          select * from gone where (select count(*) from gone) > 0',
                          target, string_agg(quote_ident(attname), ', ' order by attnum))
              from pg_attribute where attrelid = target and attnum > 0 and not attisdropped and attgenerated = '');
 end $$;
@@ -287,10 +322,10 @@ end $$;
 
 revoke execute on function postgres_cluster.publish_tables(bool), postgres_cluster.computed_values, postgres_cluster.identify_rows,
   postgres_cluster.send_rows, postgres_cluster.make_roles, postgres_cluster.follow, postgres_cluster.forget_rows,
-  postgres_cluster.set_value from public;
+  postgres_cluster.set_value, postgres_cluster.send_attached from public;
 grant execute on function postgres_cluster.publish_tables(bool), postgres_cluster.computed_values, postgres_cluster.identify_rows,
   postgres_cluster.send_rows, postgres_cluster.make_roles, postgres_cluster.follow, postgres_cluster.forget_rows,
-  postgres_cluster.set_value to OWNER;
+  postgres_cluster.set_value, postgres_cluster.send_attached to OWNER;
 
 alter function postgres_cluster.send_change owner to OWNER;
 alter function postgres_cluster.name_extensions owner to OWNER;

@@ -2,7 +2,7 @@ import type { Client } from "pg";
 import { runUp } from "../core/command.ts";
 import type { ClusterPlan } from "../core/plan.ts";
 import { UserError } from "../core/userError.ts";
-import { type Conflict, conflictsIn, copyAgain, psql, remedyFor, wordsOf } from "../follow/conflicts.ts";
+import { type Conflict, conflictsIn, copyAgain, noWorker, psql, remedyFor, wordsOf } from "../follow/conflicts.ts";
 import { awaitPosition, hasSlot } from "../follow/subscription.ts";
 import { type NoAnswer, noAnswer } from "../health/evidence.ts";
 import { type Finding, fail, type Proof, pass } from "../health/finding.ts";
@@ -19,7 +19,7 @@ import { onPrimary, publicationsOf, subscribersOf, subscriptionName } from "./su
 interface Found {
   /** Tables that the application can't write to, or subscribers could not follow. */
   readonly unwritable: readonly string[];
-  /** Tables of published schemas. */
+  /** Declared tables, and those of published schemas. */
   readonly unpublished: readonly string[];
   /** Tables that refer to large objects. */
   readonly withObjects: readonly string[];
@@ -131,7 +131,10 @@ function examineSubscriber(plan: ClusterPlan, node: string, connections: Connect
       // A large transaction takes its time; a conflict comes back at every attempt.
       const stands = (await stuck(standstill)) && ((await errors()) !== before || (await stuck(longStandstill)));
       if (stands || rows[0].copying) {
-        const conflicts = (await errors()) === before ? [] : conflictsIn(await container.logTail(200));
+        const fails = (await errors()) !== before;
+        const conflicts = conflictsIn(await container.logTail(200)).filter(
+          ({ message }) => fails || noWorker.test(message),
+        );
         return found(stands ? "stands still" : "copies", conflicts.at(-1));
       }
       const place = { node, publications: publicationsOf(plan.logical!, node), slot, publisher, subscriber };

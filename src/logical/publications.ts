@@ -31,6 +31,23 @@ export async function setPublications(client: Client, { publications }: LogicalS
   for (const [index, publication] of publications.entries()) {
     await asDeclared(`publications[${index}] (${publication.name})`, () => declare(client, publication));
   }
+  const [ambiguous] = await findAmbiguous(client, publications);
+  if (ambiguous) throw new UserError(ambiguous);
+}
+
+/** PostgreSQL accepts them, and ends the subscriber's stream at the table's next change. */
+async function findAmbiguous(client: Client, publications: readonly PublicationSpec[]): Promise<readonly string[]> {
+  if (!publications.some(({ tables }) => tables.some(({ columns }) => columns))) return [];
+  const { rows } = await client.query(
+    `select node, format('%I.%I', schemaname, tablename) as table, string_agg(pubname, ' and ' order by pubname) as names
+       from jsonb_to_recordset($1) p(name name, subscribers text[]), unnest(subscribers) node, pg_publication_tables
+      where pubname = name group by 1, 2 having count(distinct attnames) > 1 order by 1, 2`,
+    [JSON.stringify(publications)],
+  );
+  return rows.map(
+    ({ node, table, names }) => `publications ${names} give ${node} different columns of table ${table}
+  HINT: Give it the same \`columns\` in each, or leave it or ${node} out of one. \`schemas\` and \`allTables\` publish all columns.`,
+  );
 }
 
 /** Of publication p, without the tables that it has with their schemas ($1): equal texts are equal publications. */
@@ -84,7 +101,7 @@ function definition({ tables, allTables, operations }: PublicationSpec, name: st
 
 /** What has become unwritable since it was declared, such as a table without a key in a published schema. */
 export async function examinePublications(client: Client, { publications }: LogicalSpec): Promise<readonly string[]> {
-  const problems: string[] = [];
+  const problems = [...(await findAmbiguous(client, publications))];
   for (const [index, publication] of publications.entries()) {
     await client.query("begin");
     await asDeclared(`publications[${index}] (${publication.name})`, () => refuseUnwritable(client, publication)).catch(
@@ -98,11 +115,22 @@ export async function examinePublications(client: Client, { publications }: Logi
   return problems;
 }
 
-/** New tables of published schemas that subscribers could not be told of (changes.sql). */
-export async function findUnpublished(client: Client): Promise<readonly string[]> {
-  const { rows } = await client.query(`select distinct relation::regclass::text as table
-    from postgres_cluster.tables_in_schemas join pg_publication p on pubname = publication
-   where not exists (select from pg_publication_rel where prpubid = p.oid and prrelid = relation) order by 1`);
+/**
+ * New tables of published schemas that subscribers could not be told of (changes.sql), and declared names that stand for another
+ * table by now, or for none: a publication keeps to the table that it was given.
+ */
+export async function findUnpublished(client: Client, { publications }: LogicalSpec): Promise<readonly string[]> {
+  const named = publications.flatMap(({ name, tables, allTables }) =>
+    allTables ? [] : tables.map((table) => ({ publication: name, name: sqlName(table.name) })),
+  );
+  const { rows } = await client.query(
+    `select distinct coalesce(relation::regclass::text, name) as table
+       from (select publication, relation, null as name from postgres_cluster.tables_in_schemas
+             union all select publication, to_regclass(name), name from jsonb_to_recordset($1) t(publication name, name text)) declared
+       join pg_publication p on pubname = publication
+      where not exists (select from pg_publication_rel where prpubid = p.oid and prrelid = relation) order by 1`,
+    [JSON.stringify(named)],
+  );
   return rows.map(({ table }) => table);
 }
 
@@ -127,8 +155,8 @@ const publishedTables = `
            where relreplident = 'f' and attrelid = t.oid and attnum > 0 and not attisdropped and attgenerated = '') as "comparedTypes",
          (select string_agg(attname, ', ') from pg_attribute
            where attrelid = t.oid and attnum = any(identity.indkey) and attname <> all(attnames)) as "unsentIdentity",
-         (select string_agg(attname, ', ') from pg_attribute
-           where attrelid = t.oid and attnum > 0 and attnotnull and not attisdropped and not atthasdef
+         (select string_agg(distinct attname, ', ') from pg_attribute join pg_index k on k.indrelid = attrelid and attnum = any(k.indkey)
+           where attrelid = t.oid and (k.indisprimary or k.indisreplident) and not atthasdef
              and attidentity = '' and attname <> all(attnames)) as "unsentRequired",
          (select array_agg(relid::text) from pg_partition_tree(t.oid) where isleaf and relid <> t.oid) as partitions
     from pg_publication_tables v

@@ -51,7 +51,12 @@ begin
   perform set_config('postgres_cluster.running', 'on', true);
   perform set_config('search_path', new.search_path, true);
   if new.settings is null then
-    execute new.sql;
+    begin
+      execute new.sql;
+    exception when integrity_constraint_violation then
+      if current_setting('session_replication_role') <> 'replica' then raise; end if;
+      perform postgres_cluster.repeat(statement) from postgres_cluster.split(new.sql); -- a subscriber may do without one of them
+    end;
   else
     before := (select jsonb_object_agg(key, current_setting(key)) from jsonb_object_keys(new.settings) key);
     perform set_config(key, value, true) from jsonb_each_text(new.settings);
@@ -79,10 +84,12 @@ end $$;
 create or replace function postgres_cluster.waits(state text, message text, statement text) returns bool language plpgsql as $$
 declare name text := '(?:"(?:[^"]|"")+"|[[:alpha:]_][[:alnum:]_$]*)';
 begin
-  -- Rows of the subscriber's own are in the way. A table that it does not follow is its own as a whole.
+  -- Rows of the subscriber's own are in the way. A table that it does not follow is its own as a whole, and one of which it gets
+  -- only some columns can't meet what is asked of the others.
   if state ~ '^2[23]' then
     name := substring(statement, format('(?i)\m(?:table|on)\s+(?:if\s+exists\s+)?(?:only\s+)?(%s(?:\.%1$s)?)', name));
-    return name is null or exists (select from postgres_cluster.copies where relation = to_regclass(name));
+    return name is null or exists (select from postgres_cluster.copies where relation = to_regclass(name)
+                                     and (state !~ '^23' or definition->>'columns' is null));
   end if;
   -- A superuser did it, or somebody has done the same here, or it is about what was left out before. Only an extension that a table
   -- needs can still be declared.
@@ -164,6 +171,50 @@ begin
   perform pg_terminate_backend(pid) from pg_stat_subscription where worker_type = 'apply';
 end $$;
 revoke execute on function postgres_cluster.copy_again from public;
+
+-- On a subscriber, before these schemas are dropped: tables that the publisher did not have there move to a new one.
+create or replace function postgres_cluster.keep_tables(schemas name[], theirs text[]) returns void language plpgsql set search_path = '' as $$
+declare
+  moment timestamptz := clock_timestamp();
+  own record;
+begin
+  for own in
+    select c.oid::regclass as relation, format('kept_%s_%s', to_char(moment, 'YYYYMMDD_HH24MISS'), nspname)::name as schema
+      from pg_class c join pg_namespace n on n.oid = relnamespace
+     where nspname = any(schemas) and relkind in ('r', 'p') and format('%I.%I', nspname, relname) <> all(theirs)
+       and not exists (select from pg_depend where classid = 'pg_class'::regclass and objid = c.oid and deptype = 'e')
+  loop
+    raise warning '% is kept in schema %', own.relation, own.schema;
+    execute format('create schema if not exists %I; alter table %s set schema %1$I', own.schema, own.relation);
+  end loop;
+end $$;
+
+-- On a subscriber: a `truncate` arrives for the tables that it follows, and fails as long as another one refers to them. Drops the
+-- foreign keys of those, and of the one that PostgreSQL has named. It says no schema. Returns what would make them again.
+create or replace function postgres_cluster.allow_truncate(truncated name, referring name) returns table (dropped text)
+  language plpgsql set search_path = '' as $$
+declare key record;
+begin
+  for key in
+    select conrelid::regclass as relation, conname, pg_get_constraintdef(k.oid) as definition
+      from pg_constraint k join postgres_cluster.copies on relation = coalesce(pg_partition_root(confrelid), confrelid)
+     where contype = 'f' and conparentid = 0
+       and exists (select from pg_class where relname = truncated and coalesce(pg_partition_root(oid), oid) = relation)
+       and (exists (select from pg_class where relname = referring and conrelid in (oid, pg_partition_root(oid)))
+            or coalesce(pg_partition_root(conrelid), conrelid) not in (select c.relation from postgres_cluster.copies c))
+  loop
+    execute format('alter table %s drop constraint %I', key.relation, key.conname);
+    dropped := format('alter table %s add constraint %I %s', key.relation, key.conname, key.definition);
+    return next;
+  end loop;
+  if found then return; end if;
+  -- Nothing is applied to a table that is being copied.
+  raise exception 'there is no such foreign key here' using hint = format(
+    'If the subscription still stands, it is made in the transaction that truncates. Copy that table again instead: %s',
+    (select string_agg(format('select postgres_cluster.copy_again(%L)', relation), ' or ')
+       from postgres_cluster.copies join pg_class on oid = relation where relname = truncated));
+end $$;
+revoke execute on function postgres_cluster.allow_truncate from public;
 
 -- What a table's owner has put there, triggers or functions that an index calls, must not run as superuser.
 create or replace function postgres_cluster.delete_from(rows text) returns void language plpgsql security definer as $$

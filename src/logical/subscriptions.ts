@@ -16,9 +16,10 @@ export async function convergeSubscriber(subscriber: Subscriber): Promise<void> 
   if (!(await followsSlot(subscriber))) await subscribe(subscriber);
   await setPublicationsRead(subscriber);
   if (!(await canTravelAsBytes(subscriber))) await setBinary(subscriber, false); // it could not go on
-  const published = (await publishedTables(subscriber)).map(({ table }) => table);
+  const published = await publishedTables(subscriber);
   const { publisher, container } = subscriber;
-  const caughtUp = () => awaitPosition(publisher.client, name, () => lastError(container));
+  const explain = async () => `${await lastError(container)}\n\`verify\` says what to do.`;
+  const caughtUp = () => awaitPosition(publisher.client, name, explain);
   await caughtUp().catch(async (error) => {
     // What is still to come may have made the same by then: it is passed over (setup.sql).
     if (!(error instanceof UserError) || !(await mendTables(subscriber, published))) throw error;
@@ -49,10 +50,7 @@ async function subscribe(subscriber: Subscriber): Promise<void> {
   await createSlot(publisher, name);
   await catchUpSchema(subscriber);
   const tables = await publishedTables(subscriber);
-  await mendTables(
-    subscriber,
-    tables.map(({ table }) => table),
-  );
+  await mendTables(subscriber, tables);
   await inTransaction(here, async () => {
     await emptyTables(subscriber, tables);
     await createSubscription(subscriber, "copy_data = true");

@@ -8,15 +8,15 @@ import { ownPublication } from "./publications.ts";
 import { lookingAt } from "./rights.ts";
 import { type Subscriber, subscriptionName } from "./subscriber.ts";
 
-interface PublishedTable {
+export interface PublishedTable {
   /** As SQL. */
   readonly table: string;
   readonly definition: Definition;
 }
 
 interface Definition {
-  /** Null for all, also those added later. */
-  readonly columns: readonly string[] | null;
+  /** An array as PostgreSQL writes it. Null for all, also those added later. */
+  readonly columns: string | null;
   /** Null for all rows. */
   readonly filter: string | null;
   readonly operations: readonly string[];

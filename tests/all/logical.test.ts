@@ -145,6 +145,66 @@ test("a subscriber's trigger that changes what arrives is named, and neither kee
   await until(equal, { timeout: 60_000, onTimeout: () => new Error("the remedy does not help") });
 });
 
+test("migrations: a truncation that a foreign key is in the way of has a remedy, and a replaced table is missed", async () => {
+  stack.declare("carts.sql", "create table carts (id int primary key)", { name: "carts", tables: ["public.carts"] });
+  await stack.cluster.up();
+  await asApplication(
+    `create table cart_items (cart int references carts); create table cart_notes (cart int references carts)`,
+  );
+  await asApplication("insert into carts values (1); truncate carts cascade; insert into carts values (2)");
+  expect(await follow()).toBe(1);
+  expect(await stack.faults()).toEqual([]);
+
+  await asApplication(`create table fresh (id int primary key); insert into fresh values (3);
+    drop table carts cascade; alter table fresh rename to carts`);
+  expect(await stack.faults()).toMatchObject([{ detail: "public.carts is not published" }]);
+  await stack.cluster.up();
+  expect(await stack.onSubscriber("table carts")).toEqual([{ id: 3 }]);
+});
+
+test("migrations: what is asked of a column that is not sent stops nothing, and holds once it is sent", async () => {
+  const publish = (name: string, ...columns: string[]) => ({ name, tables: [{ name: "public.staff", columns }] });
+  const sql = `create table staff (id int primary key, pay int not null); insert into staff values (1, 1), (2, 2)`;
+  stack.declare("staff.sql", sql, publish("staff", "id"));
+  await stack.cluster.up();
+  await asApplication(`alter table staff add locale text not null default 'en'; alter table staff alter locale drop default;
+    alter table staff add token text default ''; update staff set token = id; create unique index on staff (token);
+    alter table staff add team int; update staff set team = 1; alter table staff alter team set not null;
+    insert into staff values (3, 3, 'de', '3', 1)`);
+  expect(await stack.faults()).toEqual([]);
+
+  stack.publish(publish("pay", "id", "pay"));
+  expect(await stack.refused()).toMatch(/publications pay and staff give pg-2 different columns of table public.staff/);
+  stack.withdraw(undefined, "pay");
+
+  const rank = "alter table staff add rank int; update staff set rank = id; alter table staff alter rank set not null";
+  stack.declare("rank.sql", rank);
+  await stack.cluster.up();
+  stack.publish(publish("staff", "id", "token"));
+  await stack.cluster.up();
+  expect(await stack.onSubscriber("select from pg_indexes where indexname = 'staff_token_idx'")).toHaveLength(1);
+});
+
+test("migrations: a partition brings its rows, and a dropped schema leaves the subscriber its own tables", async () => {
+  const sql = `create schema sold; create table sold.items (id int primary key) partition by range (id)`;
+  stack.declare("sold.sql", sql, { name: "sold", schemas: ["sold"] });
+  await stack.cluster.up();
+  await asApplication(`create table low (id int primary key); create table high (id int primary key);
+    insert into low values (1), (2); insert into high values (11);
+    alter table sold.items attach partition low for values from (0) to (10);
+    alter table sold.items attach partition high for values from (10) to (20);
+    create table sold.equal as select 1 as one from generate_series(1, 5)`);
+  expect(await stack.faults()).toEqual([]);
+
+  await stack.onSubscriber("create table sold.sums as select count(*)::int from sold.items");
+  await stack.onSubscriber("alter table sold.sums owner to app");
+  await asApplication("drop schema sold cascade; create schema sold");
+  expect(await stack.faults()).toEqual([]);
+  const kept = await stack.onSubscriber("select schemaname from pg_tables where tablename in ('sums', 'items')");
+  expect(kept).toEqual([{ schemaname: expect.stringMatching(/^kept_\d+_\d+_sold$/) }]);
+  expect(await stack.onSubscriber(`table ${kept[0]!.schemaname}.sums`)).toEqual([{ count: 3 }]);
+});
+
 test("a function that an index calls never runs as superuser, whatever is done to its table", async () => {
   const sql = `create function who() returns int immutable language plpgsql as $$ begin
       begin

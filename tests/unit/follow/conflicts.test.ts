@@ -38,6 +38,13 @@ test.for([
   ['logical replication target relation "public.t" does not exist', "", "", "`npm run up -- --stack unit`"],
   ["incorrect binary data format in logical replication column 2", "", target, "`npm run up -- --stack unit`"],
   ['null value in column "b" of relation "t" violates not-null constraint', "", target, "`npm run up -- --stack unit`"],
+  ['invalid input syntax for type integer: "1.5"', "", target, "`npm run up -- --stack unit`"],
+  [
+    "cannot truncate a table referenced in a foreign key constraint",
+    'Table "items" references "orders".',
+    "",
+    `postgres_cluster.allow_truncate('\\''orders'\\'', '\\''items'\\'')`,
+  ],
   ["could not identify an equality operator for type json", "", target, 'alter table "public"."t" add column row_id'],
   ['type "vector" does not exist', "", target, "databases: [{ name: app, extensions: [its name] }]"],
 ] as const)("%s: the remedy leaves nothing out", ([message, detail, relation, remedy]) => {
@@ -45,4 +52,15 @@ test.for([
   const found = remedyFor(plan, "pg-2", new Container("unit-pg-2"), conflictsIn(log)[0]);
   expect(found).toContain(remedy);
   expect(found).not.toContain("skip");
+});
+
+test("a worker that can't start is named, with the parameter that it lacks; other warnings are no conflict", () => {
+  const hint = 'You might need to increase "max_worker_processes".';
+  const found = conflictsIn(
+    `WARNING:  out of background worker slots\nHINT:  ${hint}\nWARNING:  left out: x\n${context("")}`,
+  );
+  expect(found).toEqual([{ message: "out of background worker slots", detail: hint }]);
+  expect(remedyFor(plan, "pg-2", new Container("unit-pg-2"), found[0])).toContain(
+    "`parameters` in configs/Pulumi.unit.yaml",
+  );
 });

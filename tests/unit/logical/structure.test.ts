@@ -3,6 +3,11 @@ import { compareStructure, type Structure } from "../../../src/logical/structure
 
 const column = { type: "text", required: false, filled: false };
 const constraint = (definition: string, foreign = false) => ({ definition, foreign, drop: `drop ${definition}` });
+const unsent = (definition: string) => ({
+  ...constraint(definition),
+  check: definition.startsWith("check"),
+  unsent: true,
+});
 const table = (columns: Structure["columns"], constraints: Structure["constraints"] = {}): Structure => ({
   table: 'public."T"',
   columns,
@@ -35,6 +40,18 @@ test.for([
     table({}),
     table({ a: column, b: { ...column, required: true }, c: { ...column, required: true, filled: true } }),
     ['alter table public."T" alter column "b" drop not null'],
+  ],
+  [
+    "columns that are not sent, of which one has no default",
+    table({ a: { ...column, required: true, unsent: true }, b: { ...column, required: true, unsent: true } }),
+    table({ a: { ...column, required: true }, b: { ...column, required: true, filled: true } }),
+    ['alter table public."T" alter column "a" drop not null'],
+  ],
+  [
+    "constraints on a column that is not sent: none is made, and a check goes",
+    table({}, { lacking: unsent("unique (a)"), key: unsent("unique (b)"), check: unsent("check (a)") }),
+    table({}, { key: unsent("unique (b)"), check: unsent("check (a)") }),
+    ["drop check (a)"],
   ],
   ["a constraint of the subscriber's own", table({}), table({}, { u: constraint("unique (a)") }), ["drop unique (a)"]],
   ["a foreign key of its own", table({}), table({}, { f: constraint("references own", true) }), []],
