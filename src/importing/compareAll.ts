@@ -15,7 +15,7 @@ export interface Comparison {
 const tables = `select format('%I.%I', nspname, relname) as name, pg_table_size(c.oid) as size ${ownTables} order by 2 desc`;
 
 /** In pieces of a megabyte, so that one of any size can be read. */
-const largeObjects = `with recursive pieces as (
+export const largeObjects = `with recursive pieces as (
     select oid, 0::bigint as place, length(lo_get(oid, 0, 1048576)) as size, md5(lo_get(oid, 0, 1048576)) as hash from pg_largeobject_metadata
     union all select oid, place + 1048576, length(lo_get(oid, place + 1048576, 1048576)), md5(lo_get(oid, place + 1048576, 1048576))
       from pieces where size = 1048576)

@@ -4,7 +4,7 @@ import { setSequences, usedSequences } from "../follow/subscription.ts";
 import { explain } from "../place/explain.ts";
 import { until } from "../place/until.ts";
 import { duration } from "../toolchain/run.ts";
-import { type Comparison, compare, listItems, sumUp } from "./compareAll.ts";
+import { type Comparison, compare, largeObjects, listItems, sumUp } from "./compareAll.ts";
 import {
   calm,
   catchUp,
@@ -76,8 +76,9 @@ async function moveWrites(work: Work, followed: Followed, holder: Session): Prom
   const { tools, target, progress } = work;
   await refuseUnclosable(tools);
   await refuseChangedSchema(tools, target);
+  await refuseUnpublished(tools, target);
   using session = await tools.session("source");
-  await holder.ask("select 1;"); // it is connected before anything pauses
+  await refuseChangedObjects(session, holder); // both are connected before anything pauses
   await hurry(target, followed);
   try {
     await progress.step("Catching up", (update) => comeClose(target, session, update));
@@ -118,6 +119,7 @@ async function switchOver(
   const start = performance.now();
   try {
     await closeForWrites(session, dbname);
+    await refuseChangedObjects(session, holder); // of the last moments
     await catchUp(target, session, () => {});
     const sequences = await usedSequences((sql) => session.ask(sql));
     await asSuperuser(target, (client) => setSequences(client, sequences));
@@ -154,6 +156,31 @@ ${faults.map((fault) => `- ${fault}`).join("\n")}
 A column can be added here, too, and then run this again:
   ${psqlCommand(container.typed("exec -e PGOPTIONS='-c default_transaction_read_only=off'"), database, ["alter table … add …"])}
 Otherwise begin anew: --abandon, and then --from … --follow.`);
+}
+
+/** A table that was dropped and made again looks as before. Throws a UserError that names those which the source does not send. */
+async function refuseUnpublished(tools: Toolbox, target: Target): Promise<void> {
+  const found = await tools.rows<{ name: string }>(
+    "source",
+    `select format('%I.%I', nspname, relname) as name ${ownTables} and c.oid not in
+       (select prrelid from pg_publication_rel join pg_publication p on p.oid = prpubid where pubname = '${nameOf(target)}') order by 1`,
+  );
+  if (found.length === 0) return;
+  throw new UserError(`Tables of the source were made anew since the copy, and have not been followed: ${found.map(({ name }) => name).join(", ")}. Nothing was changed.
+Begin anew: --abandon, and then --from … --follow.`);
+}
+
+/** PostgreSQL does not replicate large objects. Throws a UserError unless both have the same; they are read only if there are as many. */
+async function refuseChangedObjects(source: Asker, target: Asker): Promise<void> {
+  const askBoth = (query: string) => Promise.all([source.ask(`${query};`), target.ask(`${query};`)]);
+  const [there, here] = await askBoth("select count(*) from pg_largeobject_metadata");
+  if (there === here && new Set(await askBoth(largeObjects)).size === 1) return;
+  throw new UserError(`Large objects of the source were made, changed or removed since the copy, and PostgreSQL does not replicate that: it has ${there}, and ${here} are here. The writes have not moved, and the source is open.
+If your application uses them: --abandon, stop it, and copy with --from … and without --follow.${
+    here === "0"
+      ? "\nIf nobody needs them, remove them there, and run this again: select lo_unlink(oid) from pg_largeobject_metadata;"
+      : ""
+  }`);
 }
 
 /** Pure. */
