@@ -1,6 +1,6 @@
 import { posix } from "node:path";
 import pg, { type Client } from "pg";
-import { run } from "../core/command.ts";
+import { quoted, run } from "../core/command.ts";
 import { stackConfigPath } from "../core/spec.ts";
 import { formatBytes } from "../core/units.ts";
 import { UserError } from "../core/userError.ts";
@@ -40,11 +40,19 @@ const roles = `with recursive named as (
 
 const oldest = 120_000;
 
+const noPool =
+  "Give the address of the server itself, which providers call the direct connection. If only a pool can be reached, make a dump through one in session mode, never in transaction mode, and import that: pg_dump -Fc -f old.dump …";
+
 export async function readSource(tools: Toolbox): Promise<Source> {
-  const version = "select current_setting('server_version_num')::int as number";
-  const first = await tools.row<{ number: number }>("source", version).catch((error: Error) => {
+  // Each session of the toolbox begins without row security, unless a pool drops what it asks for.
+  const version = `select current_setting('server_version_num')::int as number, current_setting('row_security', true) = 'on' as pooled`;
+  const first = await tools.row<{ number: number; pooled: boolean }>("source", version).catch((error: Error) => {
     throw error instanceof UserError ? new UserError(whyUnreachable(error.message)) : error;
   });
+  if (first.pooled)
+    throw new UserError(
+      `The address leads to a pool, where pg_dump would change the sessions of your application. Nothing was changed.\n${noPool}`,
+    );
   if (first.number < oldest)
     throw new UserError(
       `The source is PostgreSQL ${Math.floor(first.number / 10_000)}. 12 and newer can be imported. An older one can be dumped: pg_dump -Fc -f old.dump, and --from old.dump`,
@@ -122,10 +130,29 @@ export function whyUnreachable(said: string): string {
     : /translate host name|refused|timeout|No route|unreachable/.test(reason)
       ? `The address has to lead there from the Docker host. Names of compose services are known only in their own network: use 127.0.0.1 and the published port, or the address of the container:
   docker inspect -f '{{range .NetworkSettings.Networks}}{{.IPAddress}} {{end}}' CONTAINER`
-      : "";
+      : /startup parameter|command-line options/.test(reason)
+        ? `That is a pool. ${noPool}`
+        : "";
   return [`The source does not let the import in. Nothing was changed. It says:\n${reason}`, advice]
     .filter(Boolean)
     .join("\n");
+}
+
+/** Throws a UserError if pg_dump would be refused a table or a sequence. */
+export async function refuseUnreadable(tools: Toolbox): Promise<void> {
+  const found = await tools.rows<{ name: string; option: string }>(
+    "source",
+    `select distinct case when is_open then format('%I.%I', nspname, relname) else quote_ident(nspname) end as name,
+        case when is_open then '--exclude-table' else '--exclude-schema' end as option
+      from pg_class c join pg_namespace n on n.oid = relnamespace cross join has_schema_privilege(n.oid, 'usage') is_open
+      where relkind in ('r', 'p', 'S') and nspname !~ '^pg_' and nspname <> 'information_schema' and not (is_open and has_table_privilege(c.oid, 'select'))
+        and not exists (select from pg_depend where classid = 'pg_class'::regclass and objid = c.oid and deptype = 'e') order by 2, 1`,
+  );
+  if (found.length === 0) return;
+  const some = found.slice(0, 20);
+  throw new UserError(`The user of the address may not read ${some.map(({ name }) => name).join(", ")}${found.length > some.length ? ", and more" : ""} on the source. Nothing was changed.
+Give one who may, such as their owner. What a provider keeps there for itself can be left out of a dump, which is then imported:
+  pg_dump -Fc -f own.dump ${some.map(({ name, option }) => `${option}=${quoted(name)}`).join(" ")} …`);
 }
 
 /** Makes extensions as superuser, where their objects were. */
@@ -134,7 +161,7 @@ export async function createExtensions(target: Target, { extensions }: Source): 
     const offered = "select name, installed_version is not null as there from pg_available_extensions";
     const there = new Map((await client.query(offered)).rows.map(({ name, there }) => [name, there]));
     const lacking = extensions.map(({ name }) => name).filter((name) => !there.has(name));
-    if (lacking.length > 0) throw lacksExtensions(target, lacking, `the image of ${target.plan.stack} lacks them`);
+    if (lacking.length > 0) throw lacksExtensions(target, lacking);
     for (const { name, schema } of extensions.filter((each) => !there.get(each.name))) {
       await ensureSchema(client, schema, target.owner);
       await client
@@ -152,12 +179,16 @@ async function ensureSchema(client: Client, schema: string, owner: string): Prom
     await client.query(`create schema ${pg.escapeIdentifier(schema)} authorization ${pg.escapeIdentifier(owner)}`);
 }
 
-function lacksExtensions({ plan, database }: Target, names: readonly string[], why: string): UserError {
+/** `refusal`: what PostgreSQL says, if the image has their files. */
+export function lacksExtensions({ plan, database }: Target, names: readonly string[], refusal?: string): UserError {
   const declared = plan.databases.find(({ name }) => name === database)?.extensions ?? [];
   const all = [...new Set([...declared, ...names])].join(", ");
-  return new UserError(`The source uses ${names.join(", ")}: ${why}. Nothing was copied.
+  const without = `
+Debian lacks those that a provider, such as Supabase, has made for itself. If your application does not use them, import a dump without them, made by pg_dump 17 or newer:
+  pg_dump -Fc -f own.dump ${names.map((name) => `--exclude-extension=${quoted(name)}`).join(" ")} …`;
+  return new UserError(`The source uses ${names.join(", ")}: ${refusal ?? `the image of ${plan.stack} lacks them`}. Nothing was copied.
 Declare them in ${stackConfigPath(plan.stack)}, run \`up\`, and import again:
-  postgres-cluster:databases: [{ name: ${database}, extensions: [${all}] }]`);
+  postgres-cluster:databases: [{ name: ${database}, extensions: [${all}] }]${refusal ? "" : without}`);
 }
 
 /** Roles as the source has them, except that they can't log in. Returns those that were not there before. */

@@ -2,7 +2,14 @@ import { UserError } from "../core/userError.ts";
 import { createDatabase } from "../databases/ensure.ts";
 import { explain } from "../place/explain.ts";
 import type { Progress } from "../toolchain/run.ts";
-import { createExtensions, createRoles, readSource, refuseLackOfRoom, type Source } from "./checks.ts";
+import {
+  createExtensions,
+  createRoles,
+  readSource,
+  refuseLackOfRoom,
+  refuseUnreadable,
+  type Source,
+} from "./checks.ts";
 import { type Comparison, compare, listItems, sumUp } from "./compareAll.ts";
 import { analyze, dumpRows, restoreRows } from "./copy.ts";
 import { abandon } from "./finish.ts";
@@ -40,6 +47,7 @@ export async function moveIn(move: Move): Promise<Comparison> {
   const { tools, target, progress } = move;
   const source = await readSource(tools);
   await defineSource(tools, move.source.conninfo, move.source.files);
+  await refuseUnreadable(tools);
   if (move.follow) await refuseUnfollowable(tools, source, nameOf(target));
   await refuseLackOfRoom(tools, target, source);
   if (target.isNew)

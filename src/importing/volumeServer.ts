@@ -7,6 +7,7 @@ import { ThrowAwayContainer } from "../place/throwAway.ts";
 import { until } from "../place/until.ts";
 import { NewerSource, newestReadable } from "./checks.ts";
 import type { Conninfo } from "./conninfo.ts";
+import { filledDatabases } from "./filled.ts";
 import type { OpenSource } from "./openSource.ts";
 import type { Target } from "./target.ts";
 import type { Toolbox } from "./toolbox.ts";
@@ -149,16 +150,10 @@ async function findImage(engine: Docker, former: Docker.ContainerInfo | undefine
 }
 
 async function onlyDatabase(tools: Toolbox, source: Conninfo, volume: string): Promise<string> {
-  await tools.define("source", { ...source, dbname: "template1" });
-  const rows = await tools.rows<{ name: string }>(
-    "source",
-    "select datname as name from pg_database where not datistemplate order by 1",
-  );
-  const names = rows.map(({ name }) => name);
-  const own = names.filter((name) => name !== "postgres");
+  const own = await filledDatabases(tools, source);
   if (own.length > 1)
     throw new UserError(
       `Volume ${volume} has several databases: ${own.join(", ")}. Name one: --from volume:${volume}/${own[0]}`,
     );
-  return own[0] ?? names[0]!;
+  return own[0] ?? "postgres";
 }

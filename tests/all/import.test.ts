@@ -156,6 +156,10 @@ test("a database that is written to is followed, until its clients move", async 
   await expect(queryIn("app", "insert into ledger default values")).rejects.toThrow(/read-only/); // not before it has all
   await client.query(`update events set note = 'changed' where what like '%7'; delete from "Sales Dept"."Order Lines" where "Id" % 10 = 0;
     insert into customers (name) values ('late')`);
+  await client.query("select lo_from_bytea(4711, 'never sent')");
+  const unsent = await cluster.try("import", "--finish");
+  expect(unsent).toMatchObject({ exitCode: 1, stderr: expect.stringContaining("it has 1, and 0 are here") });
+  await client.query("select lo_unlink(4711)"); // its session was not ended
   const finished = await cluster.run("import", "--finish", "--json");
   await writing;
   const result = JSON.parse(finished.stdout);
@@ -188,15 +192,19 @@ test("a database that is written to is followed, until its clients move", async 
 
 test("dumps of every format, and the volume of a server that is gone", async () => {
   const dump = async (options: string) => former.container.run(["sh", "-c", `pg_dump -U shop ${options} shop`]);
-  writeFileSync(join(folder, "plain.sql"), await dump(""), { mode: 0o600 });
+  writeFileSync(join(folder, "plain.sql"), await dump("--clean"), { mode: 0o600 });
   const plain = await cluster.run("import", "--from", join(folder, "plain.sql"), "--into", "plain");
   expect(plain.stdout).toContain("all are equal");
+  writeFileSync(join(folder, "cut.sql"), (await dump("")).split("\n").slice(0, 10_000).join("\n"));
+  const cut = await cluster.try("import", "--from", join(folder, "cut.sql"), "--into", "cut");
+  expect(cut).toMatchObject({ exitCode: 1, stderr: expect.stringContaining("The dump is not complete") });
   const missing = await cluster.try("import", "--from", join(folder, "none"), "--into", "none");
   expect(missing).toMatchObject({ exitCode: 1, stderr: expect.stringContaining("There is no dump") });
 
   const inUse = await cluster.try("import", "--from", `volume:${former.volume}`, "--into", "volume");
   expect(inUse).toMatchObject({ exitCode: 1, stderr: expect.stringContaining(`docker stop ${former.container.name}`) });
   await former.container.run(["createdb", "-U", "shop", "another"]);
+  await former.container.run(["psql", "-qU", "shop", "-c", "create table notes ()", "another"]);
   await former.container.handle.stop();
   const several = await cluster.try("import", "--from", `volume:${former.volume}`, "--into", "volume");
   expect(several).toMatchObject({ exitCode: 1, stderr: expect.stringMatching(/several databases: another.*Name one/) });

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { NewerSource, whyUnreachable } from "../../../src/importing/checks.ts";
 import { inBatches } from "../../../src/importing/compareAll.ts";
+import { rolesIn } from "../../../src/importing/dumpText.ts";
 import { changesOf } from "../../../src/importing/finish.ts";
-import { rolesIn } from "../../../src/importing/openSource.ts";
 import { languageOf } from "../../../src/importing/settings.ts";
 import { volumeOf } from "../../../src/importing/volumeServer.ts";
 
@@ -47,6 +47,7 @@ test("a volume may be named with one of its databases", () => {
 });
 
 test("what libpq says comes with what to do", () => {
+  expect(whyUnreachable("FATAL:  unsupported startup parameter in options: search_path")).toContain("That is a pool");
   expect(whyUnreachable('could not translate host name "db" to address')).toContain("published port");
   expect(whyUnreachable('password authentication failed for user "x"\npassword retrieved from file "/run/x"')).toMatch(
     /PGPASSWORD\.$/,
