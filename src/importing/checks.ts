@@ -214,3 +214,24 @@ export async function refuseLackOfRoom(tools: Toolbox, { plan, nodes }: Target, 
     `There is not enough room. Nothing was copied. The source has ${formatBytes(size)}: with ${nodes.length} nodes and what is kept while copying, up to ${formatBytes(needed)} are needed where Docker keeps the data of ${plan.stack}. ${formatBytes(room.free)} are free there, of which ${formatBytes(reserveOf(room.size))} stay free for the others.`,
   );
 }
+
+/**
+ * The schema is tried in one transaction, which locks all that it makes. A server that has no lock left lets nobody in, whatever the
+ * database.
+ */
+export async function refuseLackOfLocks(tools: Toolbox, target: Target): Promise<void> {
+  const { needed } = await tools.row<{ needed: number }>(
+    "source",
+    `select (select count(*) + count(nullif(reltype, 0)) from pg_class where oid >= 16384 and relpersistence <> 't')
+       + (select count(*) from pg_constraint where oid >= 16384 and contype in ('p', 'u', 'x', 'f')) as needed`,
+  );
+  const limits = `select current_setting('max_locks_per_transaction')::int as each,
+    current_setting('max_connections')::int + current_setting('max_prepared_transactions')::int as sessions`;
+  const { rows } = await asSuperuser(target, (client) => client.query(limits), "postgres");
+  const { each, sessions } = rows[0];
+  if (needed <= each * sessions) return;
+  const { stack } = target.plan;
+  throw new UserError(`The source has so many tables and indexes that it takes ${needed} locks to make them, and ${stack} has ${each * sessions}. Nothing was copied.
+Add to the parameters in ${stackConfigPath(stack)}, run \`up\`, which restarts its nodes one at a time, and import again:
+  postgres-cluster:parameters: { max_locks_per_transaction: ${Math.ceil((2 * needed) / sessions)} }`);
+}

@@ -6,6 +6,7 @@ import {
   createExtensions,
   createRoles,
   readSource,
+  refuseLackOfLocks,
   refuseLackOfRoom,
   refuseUnreadable,
   type Source,
@@ -50,6 +51,7 @@ export async function moveIn(move: Move): Promise<Comparison> {
   await refuseUnreadable(tools);
   if (move.follow) await refuseUnfollowable(tools, source, nameOf(target));
   await refuseLackOfRoom(tools, target, source);
+  await refuseLackOfLocks(tools, target);
   if (target.isNew)
     await asSuperuser(target, (client) => createDatabase(client, target.database, target.owner), "postgres");
   const followed = await findFollowed(target);

@@ -198,6 +198,10 @@ test("dumps of every format, and the volume of a server that is gone", async () 
   writeFileSync(join(folder, "cut.sql"), (await dump("")).split("\n").slice(0, 10_000).join("\n"));
   const cut = await cluster.try("import", "--from", join(folder, "cut.sql"), "--into", "cut");
   expect(cut).toMatchObject({ exitCode: 1, stderr: expect.stringContaining("The dump is not complete") });
+  const tables = Array.from({ length: 3500 }, (_, index) => `create table t${index} ();`);
+  writeFileSync(join(folder, "many.sql"), tables.join("\n"));
+  const many = await cluster.try("import", "--from", join(folder, "many.sql"), "--into", "many");
+  expect(many).toMatchObject({ exitCode: 1, stderr: expect.stringContaining("max_locks_per_transaction: 140 }") });
   const missing = await cluster.try("import", "--from", join(folder, "none"), "--into", "none");
   expect(missing).toMatchObject({ exitCode: 1, stderr: expect.stringContaining("There is no dump") });
 
