@@ -18,7 +18,7 @@ import { anyHasNodes, enginesOf } from "../src/place/cluster.ts";
 import { refuseWithoutNetwork } from "../src/place/network.ts";
 import { findDockerHost } from "../src/toolchain/engine.ts";
 import { type InProgram, refuseRenamed, whyReplacing } from "../src/toolchain/moved.ts";
-import { refuseOlder, refuseStrange } from "../src/toolchain/otherState.ts";
+import { madeByOthers, refuseOlder, refuseStrange, withOthers } from "../src/toolchain/otherState.ts";
 import { recordedState, removeForgotten } from "../src/toolchain/recover.ts";
 import { refuseOtherEngine } from "../src/toolchain/sameEngine.ts";
 import type { StackState } from "../src/toolchain/state.ts";
@@ -71,7 +71,8 @@ async function look(declared: Declared, known: Known): Promise<Looked> {
   }
   if (isPreview) {
     const risks = changes ? await warningsOf(plan, changes) : [];
-    const said = [...sayDifferences(foreseen), changes ? renderChanges(changes) : "", ...risks];
+    const all = changes && state ? withOthers(changes, plan, await madeByOthers(plan, state)) : changes;
+    const said = [...sayDifferences(foreseen), all ? renderChanges(all) : "", ...risks];
     const text = said.filter(Boolean).join("\n").trimEnd();
     if (text) await pulumi.log.info(`${plan.stack}:\n${text}`);
     return { found, ...(text && { said: text.split("\n") }) };

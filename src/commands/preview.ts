@@ -22,7 +22,7 @@ import { imageOf } from "../place/buildImage.ts";
 import { Connections } from "../place/sql.ts";
 import { awayIn, leaveOut } from "../toolchain/awayHosts.ts";
 import { refuseRenamed } from "../toolchain/moved.ts";
-import { refuseOlder } from "../toolchain/otherState.ts";
+import { madeByOthers, refuseOlder, withOthers } from "../toolchain/otherState.ts";
 import { prepare } from "../toolchain/prepare.ts";
 import { projectDir } from "../toolchain/project.ts";
 import { readStackState } from "../toolchain/state.ts";
@@ -71,7 +71,8 @@ export async function preview({ stack, format, diff, rest }: PreviewOptions): Pr
   const isNew = applied === undefined && edited.length === steps.length;
   const names = spec.nodes.map(({ name }) => name);
   const known = foreseen.changes ?? compare(undefined, isNew ? declared : undefined);
-  const changes = withMore(withReplaced(known, names, applied ? replacedContainers(steps) : {}), foreseen.losses);
+  const withAll = withOthers(known, plan, await madeByOthers(plan, state));
+  const changes = withMore(withReplaced(withAll, names, applied ? replacedContainers(steps) : {}), foreseen.losses);
   const differs = sayDifferences(foreseen);
   const risks = applied ? await warningsOf(applied.plan, changes) : [];
   const now = applied ? await presentState(applied.plan, [...differs, ...risks]) : [];

@@ -18,14 +18,15 @@ import { enginesOf } from "../place/cluster.ts";
 import { Connections } from "../place/sql.ts";
 import { awayIn, forgetAway, leaveOut } from "../toolchain/awayHosts.ts";
 import { refuseRenamed } from "../toolchain/moved.ts";
-import { refuseOlder } from "../toolchain/otherState.ts";
+import { madeByOthers, refuseOlder } from "../toolchain/otherState.ts";
 import { prepare } from "../toolchain/prepare.ts";
 import { projectDir } from "../toolchain/project.ts";
-import { recoverInterrupted } from "../toolchain/recover.ts";
+import { recoverInterrupted, removeForgotten } from "../toolchain/recover.ts";
 import { explainFailure } from "../toolchain/stack.ts";
 import { type RecordedResource, readStackState } from "../toolchain/state.ts";
 import { agreeToLosses, agreeToTakeOver, type Wish } from "./agree.ts";
 import { type Applied, appliedBefore, appliedCluster } from "./applied.ts";
+import { confirm } from "./destroy.ts";
 import { switchover } from "./leader.ts";
 import { isInteractive, runPulumi } from "./pulumi.ts";
 import { hashOfAll, isSettled, settle } from "./settled.ts";
@@ -43,8 +44,11 @@ export async function up({ rest, ...wish }: UpOptions): Promise<number> {
   await refuseUnready(stack);
   const plan = planCluster(spec);
   const prepared = await prepare({ pulumi: true, docker: "install", baseImage: true, stack });
-  if (!wish.allowDataLoss) await refuseOlder(await readStackState(prepared, stack), { spec, plan });
-  const recovered = await recoverInterrupted(prepared, stack, await enginesOf(plan));
+  const [state, engines] = await Promise.all([readStackState(prepared, stack), enginesOf(plan)]);
+  if (!wish.allowDataLoss) await refuseOlder(state, { spec, plan });
+  // They serve clients until nothing is left to refuse.
+  const spared = (await madeByOthers(plan, state)).map(({ container }) => container);
+  const recovered = await recoverInterrupted(prepared, stack, engines, spared);
   let { resources } = await readStackState(prepared, stack);
   let yes = wish.yes;
   const isTakenOver = isFormat0(resources);
@@ -80,6 +84,12 @@ export async function up({ rest, ...wish }: UpOptions): Promise<number> {
   }
   await healed;
   if (!(await look(wish, { spec, plan }, former))) return 1;
+  if (spared.length > 0) {
+    const question = `Pulumi has not made ${spared.join(", ")}: clients notice it when they are made anew. Go on?`;
+    if (!yes && isInteractive() && !(await confirm(question))) return 1;
+    yes = true; // a "no" to Pulumi would leave them removed
+    await removeForgotten(stack, engines, await readStackState(prepared, stack));
+  }
   const renewed = toBeRenewed(resources).flatMap((urn) => ["--replace", urn]);
   const confirmed = !yes && isInteractive() ? [] : ["--yes", "--skip-preview"];
   const code = await runPulumi(prepared, [

@@ -1,7 +1,8 @@
 import { recordOf } from "../apply/first.ts";
-import type { Declared } from "../core/changes/change.ts";
+import type { Changes, Declared } from "../core/changes/change.ts";
+import { withReplaced } from "../core/changes/codeEdits.ts";
 import { run } from "../core/command.ts";
-import { type ClusterPlan, dockerAt } from "../core/plan.ts";
+import { type ClusterPlan, type ContainerPlan, dockerAt } from "../core/plan.ts";
 import { UserError } from "../core/userError.ts";
 import { engineOf, enginesOf, silentHosts } from "../place/cluster.ts";
 import { compareWithState } from "./recover.ts";
@@ -43,6 +44,18 @@ async function wayOutByHand(plan: ClusterPlan): Promise<readonly string[]> {
 }
 
 const nothing: StackState = { resources: [], pending: [] };
+
+/** Containers that something else has made anew, such as Watchtower, beside those that the state knows. `up` replaces them. */
+export async function madeByOthers(plan: ClusterPlan, state: StackState): Promise<readonly ContainerPlan[]> {
+  const { strangers, knowsSome } = await compareWithState(plan.stack, await enginesOf(plan), state);
+  return plan.containers.filter(({ container }) => knowsSome && strangers.includes(container));
+}
+
+/** With what it costs to replace those. */
+export function withOthers(changes: Changes, plan: ClusterPlan, others: readonly ContainerPlan[]): Changes {
+  const nodes = plan.nodes.map(({ name }) => name);
+  return withReplaced(changes, nodes, Object.fromEntries(others.map(({ name }) => [name, ["tool than Pulumi"]])));
+}
 
 /** What is compared with a state: how the cluster was last proven, as it says itself. */
 interface Present extends Declared {
@@ -86,7 +99,7 @@ export async function refuseOlder(
   if (harms.length === 0) return;
   throw new UserError(
     [
-      `Pulumi's state is older than ${stack}, as if it came from a copy or a cache. Nothing was changed. It does not know`,
+      `Pulumi's state is older than ${stack}, as if it came from a copy, or another tool had made containers anew. Nothing was changed. It does not know`,
       ...harms.map((harm) => `  ${harm}`),
       "The newest one is where the last `up` ran: `pulumi stack export --file FILE` there, and `pulumi stack import --file FILE` here.",
       `If there is no newer one: ${anyway}`,

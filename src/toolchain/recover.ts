@@ -11,14 +11,15 @@ import { parseStackState, readStackState, type StackState } from "./state.ts";
  * Cleans up after an interrupted run, so that the next one can simply continue: removes its lock on the stack and its
  * pending operations. Returns the extra arguments that the next run needs: after an interruption Pulumi must check what
  * really exists (`--refresh`), since its state may list deleted resources. Throws a UserError while another process is
- * changing the stack, and if containers of the stack run that its state does not know.
+ * changing the stack, and if containers of the stack run that its state does not know. `spared`: names of such that stay for now.
  */
 export async function recoverInterrupted(
   prepared: Prepared,
   stack: string,
   engines: readonly Docker[],
-  progress: Progress = createProgress(),
+  spared: readonly string[] = [],
 ): Promise<readonly string[]> {
+  const progress = createProgress();
   await releaseStaleLocks(prepared, stack, progress);
   const state = await readStackState(prepared, stack);
   const { resources, pending } = state;
@@ -26,7 +27,7 @@ export async function recoverInterrupted(
     const operations = pending.map(({ type, resource }) => `${type} ${resource.urn.split("::").at(-1)}`);
     progress.note(`It was interrupted while ${operations.join(", ")}: checking what exists, then continuing.`);
   }
-  const known = await removeForgotten(stack, engines, state, progress);
+  const known = await removeForgotten(stack, engines, state, spared);
   await refuseUnknown(prepared, stack, engines, known);
   const its = recordedEngine(resources);
   const present = its === undefined ? undefined : await engineInUse();
@@ -36,7 +37,7 @@ export async function recoverInterrupted(
     const text = its && present ? exported.replaceAll(its, present) : exported;
     await pulumi(prepared, ["stack", "import", "--stack", stack], text);
   }
-  return pending.length > 0 ? ["--refresh"] : [];
+  return pending.length + spared.length > 0 ? ["--refresh"] : [];
 }
 
 /** For Pulumi's program: what its stack's state has recorded before this run. Undefined if nobody can ask Pulumi there. */
@@ -52,17 +53,19 @@ const stopTimeout = 120;
  * Removes containers and networks that Pulumi does not know, and will make: their names would clash. Those are what this state says that
  * an interrupted run was creating, and any container beside others that it knows, or has verified: a `pulumi refresh` on another Engine
  * takes all of them for gone. Data is safe: volumes are never touched, since creating an existing one is no error in Docker. Returns the
- * ids that it knows.
+ * ids that it knows, and those of the `spared`.
  */
 export async function removeForgotten(
   stack: string,
   engines: readonly Docker[],
   state: StackState,
-  progress: Progress = createProgress(),
+  spared: readonly string[] = [],
 ): Promise<ReadonlySet<string>> {
   const { known, forgotten } = await compareWithState(stack, engines, state);
-  for (const { kind, name, remove } of forgotten) {
-    await progress.step(`Removing the ${kind} ${name}, which Pulumi does not know and makes anew`, remove);
+  const progress = createProgress();
+  for (const { kind, id, name, remove } of forgotten) {
+    if (spared.includes(name)) known.add(id);
+    else await progress.step(`Removing the ${kind} ${name}, which Pulumi does not know and makes anew`, remove);
   }
   return known;
 }
