@@ -92,10 +92,26 @@ local function in_use()
   return servers
 end
 
+-- Whether clients are wrong at a server that is down: another one leads, or this standby does. Otherwise it may only be overloaded.
+local function is_superseded(backend, name)
+  for other, server in pairs(core.backends[backend].servers) do
+    local counts = (backend == "standby") == (other == name)
+    if counts and ask_role(server) == "primary " .. other then
+      return true
+    end
+  end
+  return false
+end
+
+local function seconds()
+  local now = core.now()
+  return now.sec + now.usec / 1e6
+end
+
 -- Ends the sessions of servers that stay down: a frozen node would keep them open. HAProxy's own way to do that,
 -- `on-marked-down shutdown-sessions`, leaves those hanging for ever that are just connecting when the server dies. Half a
--- second later there are none. The pool gives them more time: how many looks, it says where it loads this.
-local looks = tonumber((...)) or 2
+-- second later there are none. The pool gives them more time: how many half seconds, it says where it loads this.
+local least, most = ((tonumber((...)) or 2) - 1) / 2, 10
 core.register_task(function()
   local down, is_former = {}, false
   while true do
@@ -105,11 +121,14 @@ core.register_task(function()
     down = {}
     for name, server in pairs(servers) do
       local status = said and said[name] or not said and server:get_stats().status or ""
-      down[name] = status:find("DOWN") and (before[name] or 0) + 1
-      if (down[name] or 0) >= looks then
-        server:shut_sess()
+      if status:find("DOWN") then
+        down[name] = before[name] or seconds()
+        local lasts = seconds() - down[name]
+        if lasts >= most or lasts >= least and is_superseded(name:match("^(.*)/(.*)$")) then
+          server:shut_sess()
+        end
       end
     end
-    core.msleep(500)
+    core.msleep(next(down) and 50 or 500)
   end
 end)

@@ -110,6 +110,28 @@ test("whoever comes while the proxy reads its configuration anew reaches the pri
   expect([...reached]).toEqual([true]);
 });
 
+test("servers that are too busy to say their role for some seconds keep their clients", async () => {
+  const clients = await Promise.all(entrances.map((entrance) => connect(entrance)));
+  for (const client of clients) await client.query("begin; select 1");
+  const asked = `psql -XAtc "select pid from pg_stat_activity where application_name = 'role'"`;
+  const late = `pid=$(${asked}); kill -STOP $pid; sleep 5; kill -CONT $pid`;
+  await Promise.all(cluster.plan.nodes.map(({ name }) => cluster.shell(name, late)));
+  for (const client of clients) {
+    expect((await client.query("commit")).command).toBe("COMMIT");
+    await client.end();
+  }
+});
+
+test("a standby that comes to lead ends the sessions of the read-only port", async () => {
+  const reader = await connect("standby");
+  const { rows } = await reader.query("select host(inet_server_addr()) as address");
+  const addresses = await Promise.all(cluster.plan.nodes.map(({ name }) => cluster.shell(name, "hostname -i")));
+  const { name } = cluster.plan.nodes[addresses.findIndex((address) => address.trim() === rows[0].address)]!;
+  const { ended } = await compute(reader, "promoted");
+  await cluster.run("switchover", "--to", name);
+  expect(await ended).toMatch(/terminated unexpectedly|ECONNRESET/);
+});
+
 test("a client that is killed leaves no query behind", async () => {
   for (const entrance of entrances) {
     const client = await connect(entrance);
