@@ -49,7 +49,8 @@ function examineParameters(evidence: Evidence, node: string, server: Server): Fi
   }
   const { memory } = plan.nodes.find(({ name }) => name === node)!.resources;
   const lack = lackOfMemory(memory, wanted.shared_buffers?.toString());
-  if (lack) found(lack, remedyOfMemory);
+  // A small node with PostgreSQL's own value does well for as long as its data is small.
+  if (lack) findings.push((wanted.shared_buffers ? fail : note)("parameters", lack, remedyOfMemory, node));
   if (waiting.length > 0) found(`a restart is needed for ${waiting.join(", ")}`, up);
   if (server.errors.length > 0) found(server.errors.join("; "), up);
   if (server.altered.length > 0) {
