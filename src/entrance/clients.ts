@@ -188,10 +188,14 @@ const lifeOf = ({ validFrom, validTo }: X509Certificate): Life => ({
 });
 
 /** At any host. */
-export async function knock(plan: ClusterPlan, port: number): Promise<Life | NoAnswer> {
-  const found = await Promise.all(plan.hosts.map(({ address }) => knockAt(plan, port, address)));
-  return found.find((each) => !("noAnswer" in each)) ?? found[0]!;
-}
+export const knock = async (plan: ClusterPlan, port: number): Promise<Door> => anyOf(await knockAtEach(plan, port));
+
+export type Door = Life | NoAnswer;
+export const anyOf = (doors: readonly Door[]): Door => doors.find((each) => !("noAnswer" in each)) ?? doors[0]!;
+
+/** In the order of the hosts. */
+export const knockAtEach = (plan: ClusterPlan, port: number): Promise<Door[]> =>
+  Promise.all(plan.hosts.map(({ address }) => knockAt(plan, port, address)));
 
 /**
  * Whether a client could log in at a published port, asked without a password: a server that asks for it is alive. Gives the life of its

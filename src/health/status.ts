@@ -1,8 +1,8 @@
 import { isSpread } from "../core/addresses.ts";
 import { run } from "../core/command.ts";
-import { type ClusterPlan, entranceScope, planOf } from "../core/plan.ts";
+import { type ClusterPlan, docker, entranceScope, planOf, withRole } from "../core/plan.ts";
 import { ago } from "../core/units.ts";
-import { judgeLife, knock } from "../entrance/clients.ts";
+import { anyOf, type Door, judgeLife, knockAtEach } from "../entrance/clients.ts";
 import { entrancesText } from "../entrance/connectionString.ts";
 import { commitsWaitFor, unreachableLeader } from "../nodes/checkCluster.ts";
 import { addressRemedy, findLostAddress } from "../place/network.ts";
@@ -50,10 +50,11 @@ export async function readStatus(
   connections: Connections,
   packages?: GatherOptions["packages"],
 ): Promise<Status> {
-  const [evidence, door] = await Promise.all([
+  const [evidence, doors] = await Promise.all([
     gather(plan, connections, { load: true, packages }).evidence,
-    knock(plan, plan.port),
+    knockAtEach(plan, plan.port),
   ]);
+  const door = anyOf(doors);
   const down = reasonsDown(evidence, !("noAnswer" in door));
   if ("noAnswer" in door) {
     down.push(`no client gets in at ${entrancesText(plan, plan.port)}: ${door.noAnswer}`);
@@ -62,7 +63,7 @@ export async function readStatus(
   // What is not there at all has no other faults.
   const findings = isAbsent(evidence)
     ? []
-    : [...(await addressFault(evidence)), ...examine(evidence), ...(life ? [life] : [])];
+    : [...(await addressFault(evidence)), ...examine(evidence), ...(life ? [life, ...shutDoors(evidence, doors)] : [])];
   const faults = findings.filter(({ ok, remedy }) => !ok || remedy !== undefined);
   const health = down.length > 0 ? "down" : faults.some(({ ok }) => !ok) ? "degraded" : "healthy";
   const members = Object.keys(evidence.containers).map((name) => {
@@ -95,6 +96,20 @@ function reasonsDown(evidence: Evidence, isOpen: boolean): string[] {
   if (!server) return isOpen ? [] : ["no node accepts writes"];
   const { awaited, there, wait } = commitsWaitFor(server);
   return wait ? [`commits wait on ${primary}: ${there} of ${awaited} standbys are there`] : [];
+}
+
+/** Hosts that let no client in, though others do. Of a proxy that does not run, that is said elsewhere. */
+export function shutDoors(
+  { plan, containers }: Pick<Evidence, "plan" | "containers">,
+  doors: readonly Door[],
+): Finding[] {
+  return plan.hosts.flatMap(({ name: host, address }, index) => {
+    const door = doors[index]!;
+    const proxy = withRole(plan, "proxy").find((each) => each.host === host)?.name;
+    if (!("noAnswer" in door) || !proxy || containers[proxy]?.state !== "running") return [];
+    const remedy = `a firewall may be between the hosts; which nodes it reaches: ${docker(plan, "logs --tail 50", proxy)}`;
+    return [fail("clients", `no client gets in at ${address}:${plan.port}: ${door.noAnswer}`, remedy, proxy)];
+  });
 }
 
 async function addressFault({ plan, containers }: Evidence): Promise<Finding[]> {

@@ -13,6 +13,8 @@ import { Shell } from "../place/shell.ts";
 export interface Arbiter {
   /** Why etcd is not healthy. */
   readonly etcdFault?: string | undefined;
+  /** Of several, by name: why each one is not healthy, though the others may decide without it. */
+  readonly ownFaults?: Readonly<Record<string, string>>;
   /** Nodes whose processes hold their proof of life. */
   readonly alive: readonly string[];
   /** Nodes whose end the sentinel waits for. */
@@ -43,6 +45,7 @@ export async function askArbiter(plan: ClusterPlan): Promise<Arbiter | NoAnswer>
   if (found.length === 0) return asked[0]!;
   return {
     etcdFault: found.some(isWell) ? undefined : found[0]!.etcdFault,
+    ownFaults: Object.assign({}, ...found.map(({ ownFaults }) => ownFaults)),
     alive: found.flatMap(({ alive }) => alive),
     watched: found.flatMap(({ watched }) => watched),
     silent: plan.nodes.map(({ name }) => name).filter((name) => found.every(({ silent }) => silent?.includes(name))),
@@ -62,7 +65,7 @@ async function askOne(plan: ClusterPlan, { name, host }: ContainerPlan): Promise
     const after = (word: string) =>
       lines.filter((line) => line.startsWith(word)).map((line) => line.slice(word.length));
     return {
-      etcdFault: health.includes('"health":"true"') ? undefined : health,
+      ...(!health.includes('"health":"true"') && { etcdFault: health, ownFaults: { [name]: health } }),
       alive: after("alive "),
       watched: after("watched "),
       silent: after("silent "),
@@ -77,21 +80,32 @@ export function examineArbiter({ plan, arbiter, containers }: Evidence): Finding
   if ("noAnswer" in arbiter) return [];
   const arbiters = withRole(plan, "arbiter");
   const guardOf = (node: string) => arbiters.find(({ host }) => host === planOf(plan, node).host)!.name;
-  const { etcdFault } = arbiter;
-  const remedy = etcdFault?.includes("certificate") ? runUp(plan) : docker(plan, "logs --tail 50", arbiters[0]!.name);
-  const etcd = etcdFault
-    ? fail("arbiter", `etcd is not healthy: ${etcdFault}`, remedy)
-    : pass("arbiter", "etcd answers");
+  const etcd = examineEtcd(plan, arbiter);
   const running = plan.nodes.filter(({ name }) => containers[name]?.state === "running").map(({ name }) => name);
   const apart = cutOff(arbiter, running);
-  if (apart) return [etcd, apart];
+  if (apart) return [...etcd, apart];
   const sentinel = running.map((node) => {
     if (!arbiter.watched.includes(node))
       return fail("sentinel", "does not watch it: its death costs 20 s", docker(plan, "restart", guardOf(node)), node);
     if (arbiter.alive.includes(node)) return pass("sentinel", "waits for its end", node);
     return fail("sentinel", "it has no proof of life", docker(plan, "restart", node), node);
   });
-  return [etcd, ...sentinel];
+  return [...etcd, ...sentinel];
+}
+
+/** One of several that fails costs nothing yet, but it is the one that the cluster could do without. */
+function examineEtcd(plan: ClusterPlan, { etcdFault, ownFaults = {} }: Arbiter): Finding[] {
+  const remedy = (fault: string, name: string) =>
+    fault.includes("certificate") ? runUp(plan) : docker(plan, "logs --tail 50", name);
+  if (etcdFault) {
+    const name = Object.keys(ownFaults)[0] ?? withRole(plan, "arbiter")[0]!.name;
+    return [fail("arbiter", `etcd is not healthy: ${etcdFault}`, remedy(etcdFault, name))];
+  }
+  const faults = Object.entries(ownFaults).map(([name, fault]) => {
+    const what = `the others decide without its etcd, so the loss of another host may stop writes: ${fault}`;
+    return fail("arbiter", what, `see to its host's disk, and its ports for the others: ${remedy(fault, name)}`, name);
+  });
+  return faults.length > 0 ? faults : [pass("arbiter", "etcd answers")];
 }
 
 /** Docker's own rules let containers of one network reach each other. `running`: nodes whose containers run. */

@@ -3,7 +3,7 @@ import { planCluster } from "../../../src/core/planCluster.ts";
 import { parseStackFile } from "../../../src/core/read/fromFile.ts";
 import { validateSpec } from "../../../src/core/read/validate.ts";
 import type { Evidence } from "../../../src/health/evidence.ts";
-import { examineSuccession, readSuccession } from "../../../src/nodes/arbiter.ts";
+import { examineArbiter, examineSuccession, readSuccession } from "../../../src/nodes/arbiter.ts";
 
 const nodes = ["pg-1", "pg-2", "pg-3"];
 const declared = nodes.map((name) => `{ name: ${name} }`).join(", ");
@@ -46,4 +46,21 @@ test("without etcd, or without the node, its word explains nothing", () => {
   const fault = '{"etcd_fault": "arbiter: timed out"}';
   expect(judge(fault, 0, { arbiter: { alive: [], watched: [], etcdFault: "no leader" } })).toEqual([]);
   expect(judge(fault, 0, { containers: { "pg-1": { state: "paused" } } })).toEqual([]);
+});
+
+test("one etcd of several that is not healthy is a fault, though the others decide", () => {
+  const hosts = ["a", "b", "c"].map((name, at) => `{ name: ${name}, address: 10.0.0.1${at}, docker: "ssh://${name}" }`);
+  const keys = ["mode: async", `hosts: [${hosts}]`, "nodes: [{ name: pg-1, host: a }]"];
+  const spread = `config: { ${keys.map((key) => `postgres-cluster:${key}`).join(", ")} }`;
+  const findings = examineArbiter({
+    plan: planCluster(validateSpec(parseStackFile("unit", spread))),
+    at: 0,
+    containers: {},
+    servers: {},
+    patroni: {},
+    arbiter: { alive: [], watched: [], ownFaults: { "arbiter-b": "timed out" } },
+    backups: [],
+  });
+  const remedy = expect.stringContaining("docker -H ssh://b logs --tail 50 unit-arbiter-b");
+  expect(findings).toEqual([expect.objectContaining({ ok: false, node: "arbiter-b", remedy })]);
 });
