@@ -21,7 +21,7 @@ from typing import Any
 
 import tablespaces
 from owner import read_conflict
-from programs import Failure, follow, read_text, run, write_text
+from programs import KEEPALIVES, Failure, follow, read_text, run, write_text
 from repository import info
 from wal import SEGMENT, History, position
 
@@ -29,12 +29,14 @@ PROGRESS = "/run/postgresql/clone"
 FAILURES = "/run/postgresql/clone.failures"
 SLOT = socket.gethostname().replace("-", "_")
 LONGEST_PAUSE = 60  # seconds: less than `up` waits
+SLOT_PATIENCE = 5  # seconds for the primary's Patroni, which looks once a second
 WAL_FACTOR = 8  # fetching and replaying WAL takes as long as copying this many times its size
 
 parser = argparse.ArgumentParser()
 for option in ("scope", "role", "datadir", "connstring", "max-rate", "stanza", "from-backup"):
     parser.add_argument(f"--{option}")
 options = parser.parse_args()
+options.connstring += f" {KEEPALIVES}"
 copy = f"{options.datadir}.new"
 volume = os.path.dirname(copy)
 
@@ -108,9 +110,21 @@ def pause() -> None:
 # ---- From a base backup
 
 
+def through_own_slot() -> list[str]:
+    """The node's slot then moves on with the copy, and keeps the WAL that follows it. Otherwise it would stay where the copy began, and
+    lose its WAL during a long one. Without it, pg_basebackup makes one for as long as it runs."""
+    renew_slot()
+    end = time.monotonic() + SLOT_PATIENCE
+    while not ask_database(f"select 1 from pg_replication_slots where slot_name = '{SLOT}' and not active"):
+        if time.monotonic() > end:
+            return []
+        time.sleep(0.1)
+    return [f"--slot={SLOT}"]
+
+
 def take_base_backup() -> dict[str, Any]:
     limit = [f"--max-rate={options.max_rate}"] if options.max_rate else []
-    source = [f"--dbname={options.connstring}", "--checkpoint=fast"]
+    source = [f"--dbname={options.connstring}", "--checkpoint=fast", *through_own_slot()]
     follow(tell_with_room, "base backup", "pg_basebackup", *source, f"--pgdata={copy}", "--progress", *limit)
     follow(tell, "verifying the base backup", "pg_verifybackup", "--exit-on-error", "--progress", copy)
     sizes = [file["Size"] for file in json.loads(read_text(f"{copy}/backup_manifest"))["Files"]]
@@ -168,7 +182,8 @@ def restore_backup(needed: int) -> dict[str, Any] | None:
 
 def clear() -> None:
     """Of an interrupted run, and of the data that this copy replaces."""
-    shutil.rmtree(copy, ignore_errors=True)
+    for each in (copy, f"{options.datadir}.rewinding"):
+        shutil.rmtree(each, ignore_errors=True)
     tablespaces.empty(tablespaces.locations(options.connstring), volume)
 
 

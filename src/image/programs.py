@@ -21,6 +21,8 @@ UNHURRIED = " ".join(
     f"-c {each}_timeout=0"
     for each in ("idle_in_transaction_session", "idle_session", "lock", "statement", "transaction")
 )
+# As in a connection string. Who only reads from a server hears nothing when its host dies, and would wait for two hours.
+KEEPALIVES = "keepalives_idle=10 keepalives_interval=10 keepalives_count=3"
 
 
 class Failure(Exception):

@@ -11,6 +11,8 @@ import datetime
 import json
 import os
 import re
+import shutil
+import signal
 import subprocess
 import sys
 import time
@@ -18,7 +20,7 @@ from collections.abc import Callable
 from typing import Any, NoReturn
 
 import tablespaces
-from programs import UNHURRIED, execute, read_text, write_text
+from programs import KEEPALIVES, UNHURRIED, execute, read_text, run, write_text
 from replacing import wrap
 from wal import SEGMENT, as_lsn, is_file, position, segment
 
@@ -30,19 +32,33 @@ FORCED = "forced_failovers"
 def main():
     # Patroni asks for a session that may write, and the new primary's may begin otherwise: by a parameter, or during an upgrade.
     os.environ["PGOPTIONS"] = f"{os.environ.get('PGOPTIONS', '')} {UNHURRIED} -c default_transaction_read_only=off"
+    if "--source-server" in arguments:
+        arguments[arguments.index("--source-server") + 1] += f" {KEEPALIVES}"
     data = arguments[arguments.index("-D") + 1]
     fork = find_fork()
     if fork is None:
-        return rewind()
+        return finish(subprocess.run(["pg_rewind", *arguments]))
     commits = commits_after(data, *fork)
     # If this can't rewind, Patroni deletes the data directory: what can't be examined is kept, too.
     if commits is None or commits and (was_forced(fork[0]) or not waited_for_standby(data, commits[0])):
         set_aside(data, *fork, commits or [])
-    rewind()
+    finish(rewind(data))
 
 
-def rewind() -> NoReturn:
-    done = subprocess.run(["pg_rewind", *arguments])
+def rewind(data: str) -> subprocess.CompletedProcess[bytes]:
+    """What is half rewound can neither be started nor rewound again. So it has another name meanwhile: if either server goes away, this
+    node has no data, and is cloned."""
+    aside = f"{data}.rewinding"
+    shutil.rmtree(aside, ignore_errors=True)
+    os.rename(data, aside)
+    run("sync", os.path.dirname(data))
+    done = subprocess.run(["pg_rewind", *(aside if each == data else each for each in arguments)])
+    if done.returncode == 0:
+        os.rename(aside, data)
+    return done
+
+
+def finish(done: subprocess.CompletedProcess[bytes]) -> NoReturn:
     if done.returncode == 0 and "--source-server" in arguments:
         # This server answers once it has a record that is newer than the files. On an idle cluster, none may come for long.
         sys.stderr.write(ask_source("select pg_log_standby_snapshot()").stderr)
@@ -57,11 +73,13 @@ def ask_source(query):
 def find_fork():
     """Timeline and LSN where this server's history parts from its new primary's; None if it does not."""
     for _ in range(10):
-        done = execute("pg_rewind", "--dry-run", *arguments)
-        found = re.search(r"diverged at WAL location (\S+) on timeline (\d+)", done.stderr + done.stdout)
-        if found:
-            return int(found[2]), found[1]
-        if done.returncode == 0:
+        command = ["pg_rewind", "--dry-run", *arguments]
+        with subprocess.Popen(command, stderr=subprocess.PIPE, text=True, errors="replace") as trial:
+            for line in trial.stderr or ():
+                if found := re.search(r"diverged at WAL location (\S+) on timeline (\d+)", line):
+                    trial.kill()  # it would go on to fetch all that differs, only to throw it away
+                    return int(found[2]), found[1]
+        if trial.returncode == 0:
             return None
         time.sleep(1)
     return 0, "0/0"
@@ -170,4 +188,6 @@ class FormerLead:
 
 
 if __name__ == "__main__":
+    # So `patronictl reinit --force` ends pg_rewind, too, for which Patroni would wait.
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit("rewind: was ended"))
     main()

@@ -28,6 +28,26 @@ class CommitsAfter(unittest.TestCase):
         self.assertEqual([each.microsecond for each in commits or []], [300000])
 
 
+class Rewinding(unittest.TestCase):
+    def rewind_with(self, script: str) -> list[str]:
+        """What is in the volume afterwards. The script stands in for pg_rewind."""
+        with tempfile.TemporaryDirectory() as volume, tempfile.TemporaryDirectory() as programs:
+            os.mkdir(f"{volume}/data")
+            with open(f"{programs}/pg_rewind", "w", encoding="utf-8") as file:
+                file.write(f"#!/bin/sh\n{script}\n")
+            os.chmod(file.name, 0o700)
+            path = mock.patch.dict(os.environ, PATH=f"{programs}:{os.environ['PATH']}")
+            with path, mock.patch.object(rewind, "arguments", ["-D", f"{volume}/data"]):
+                rewind.rewind(f"{volume}/data")
+            return os.listdir(volume)
+
+    def test_what_is_rewound_is_the_data_again(self) -> None:
+        self.assertEqual(self.rewind_with('test -d "$2"'), ["data"])
+
+    def test_what_is_half_rewound_is_not(self) -> None:
+        self.assertEqual(self.rewind_with("exit 1"), ["data.rewinding"])
+
+
 class FormerLead(unittest.TestCase):
     def setUp(self) -> None:
         folder = tempfile.TemporaryDirectory()
