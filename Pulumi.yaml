@@ -27,7 +27,7 @@ config:
     description: "The first of 20 ports that `hosts` use among themselves; another one for each stack on the same hosts. Default: `7400`."
     default: ""
   dnsName:
-    description: "A name that has the addresses of all `hosts`: clients need no other one. It is yours to make."
+    description: The name by which clients on other machines come; the certificate gets it. It is yours to make. With `hosts`, it has the addresses of all, and stands in the connection strings.
     default: ""
   port:
     description: "Port on the host that always leads to the primary, in mode logical to the publisher. Default: `5440`."

@@ -41,7 +41,7 @@ export interface ClusterArgs {
   }[];
   /** The first of 20 ports that `hosts` use among themselves; another one for each stack on the same hosts. Allowed: a whole number from 1024 to 65515. Default: `7400`. */
   readonly internalPorts?: number;
-  /** A name that has the addresses of all `hosts`: clients need no other one. It is yours to make. Allowed: a full DNS name: db.example.com. */
+  /** The name by which clients on other machines come; the certificate gets it. It is yours to make. With `hosts`, it has the addresses of all, and stands in the connection strings. Allowed: a full DNS name: db.example.com. */
   readonly dnsName?: string;
   /** Port on the host that always leads to the primary, in mode logical to the publisher. Allowed: a whole number from 1 to 65535. Default: `5440`. */
   readonly port?: number;
@@ -200,7 +200,7 @@ export interface ClusterArgs {
   };
   /** Who hears when the cluster becomes degraded or down, and when it is healthy again; see [monitoring.md](monitoring.md). */
   readonly notify?: {
-    /** A webhook of Slack, of Discord, or of your own. For one that nobody else may know: `notifyUrl`. Allowed: a webhook: https://hooks.slack.com/services/.... */
+    /** A webhook of Slack, Discord or Teams, or of your own. For one that nobody else may know: `notifyUrl`. Allowed: a webhook: https://hooks.slack.com/services/.... */
     readonly url?: string;
     /** Authority of a webhook with a certificate of its own making. Allowed: the authority's certificate, as PEM. */
     readonly ca?: string;

@@ -26,7 +26,7 @@ export interface ClusterSpec {
   readonly nodes: readonly NodeSpec[];
   /** The Docker hosts that it spans: the Engine in use, or several. */
   readonly hosts: readonly HostSpec[];
-  /** By which clients reach all of them. */
+  /** By which clients elsewhere reach it, or all of them. */
   readonly dnsName?: string;
   /** The first of the ports that several hosts use among themselves. */
   readonly internalPorts?: number;

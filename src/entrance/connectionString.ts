@@ -20,7 +20,8 @@ export const entrancesText = ({ hosts }: Omit<Entrance, "dnsName">, port: number
 
 /**
  * A URI with one host and one port, which every driver understands. Of several hosts that have no name in common, it has all, which
- * libpq and others understand. `port` is one that the proxy publishes.
+ * libpq and others understand. That of a single host is for clients there, and has its address.
+ * `port` is one that the proxy publishes.
  */
 export function connectionString(
   plan: Entrance & Pick<ClusterPlan, "owner" | "database">,
@@ -29,7 +30,7 @@ export function connectionString(
   caFile: string,
 ): string {
   const { owner, database, hosts, dnsName } = plan;
-  const addresses = (dnsName ? [dnsName] : hosts.map(({ address }) => address)).map(
+  const addresses = (dnsName && isSpread(plan) ? [dnsName] : hosts.map(({ address }) => address)).map(
     (host) => `${host.includes(":") ? `[${host}]` : host}:${port}`,
   );
   // So that a dead host does not hold up who tries it first.

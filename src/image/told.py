@@ -11,6 +11,7 @@ from faults import GRAVITY, Fault, health_of
 
 CALM = 60  # seconds for which it has to be better before that is told: what comes and goes is told once
 SOON = 10  # seconds without any fault after which a new cluster counts as made
+SETTLED = 300  # the same for one that is degraded from the start, as it may be when messages are turned on
 REMINDER = 3600  # seconds after which a cluster that is not well anyway tells what else has come
 KEY = "/notify/told"
 FOUND = "/notify/found/"
@@ -28,8 +29,8 @@ def news(before: Told | None, faults: Sequence[Fault], quiet: float, to: str, no
     health = health_of(faults)
     names = sorted({each.name for each in faults})
     after = Told(health, names, now, to)
-    if before is None:  # until it has been well for the first time, an `up` is making it
-        return after if health == "healthy" and quiet >= SOON else None
+    if before is None:  # until it has taken writes for a while, an `up` is making it
+        return after if health != "down" and quiet >= (SOON if health == "healthy" else SETTLED) else None
     if to != before.to:
         return after
     if health == before.health:

@@ -25,7 +25,7 @@ class Message(NamedTuple):
     text: str
 
 
-def payload(host: str, message: Message) -> Mapping[str, Any]:
+def payload(host: str, message: Message, path: str = "") -> Mapping[str, Any]:
     """Names of databases and slots are people's own: in no service do they call anybody, or become a link."""
     text = message.text
     if host.startswith("hooks.slack"):
@@ -34,6 +34,14 @@ def payload(host: str, message: Message) -> Mapping[str, Any]:
         return {"content": re.sub(r"([\\*_~`|>])", r"\\\1", text)[:2000], "allowed_mentions": {"parse": []}}
     if host == "chat.googleapis.com":  # it refuses what it does not know
         return {"text": text}
+    # A workflow of Teams, on one of many hosts: it takes anything, and shows only cards. One of somebody's own may read the rest.
+    if path.endswith("/triggers/manual/paths/invoke"):
+        lines = [
+            {"type": "RichTextBlock", "inlines": [{"type": "TextRun", "text": line}]} for line in text.splitlines()
+        ]
+        card = {"type": "AdaptiveCard", "version": "1.2", "body": lines}
+        attachment = {"contentType": "application/vnd.microsoft.card.adaptive", "content": card}
+        return {**message._asdict(), "type": "message", "attachments": [attachment]}
     return message._asdict()
 
 
@@ -52,7 +60,7 @@ def post(url: str, message: Message, authority: str = "", timeout: float = 10) -
         user = f"{unquote(parts.username)}:{unquote(parts.password or '')}"
         headers["Authorization"] = f"Basic {base64.b64encode(user.encode()).decode()}"
     address = parts._replace(netloc=parts.netloc.rpartition("@")[2], fragment="").geturl()
-    body = json.dumps(payload(parts.hostname or "", message)).encode()
+    body = json.dumps(payload(parts.hostname or "", message, parts.path)).encode()
     request = urllib.request.Request(quote(address, safe="%/:?#[]@!$&'()*+,;=~"), body, headers)
     context = ssl.create_default_context()
     if authority:

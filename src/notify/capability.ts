@@ -23,7 +23,7 @@ const keys = {
     text: "Who hears when the cluster becomes degraded or down, and when it is healthy again; see [monitoring.md](monitoring.md).",
     keys: {
       url: {
-        text: "A webhook of Slack, of Discord, or of your own. For one that nobody else may know: `notifyUrl`.",
+        text: "A webhook of Slack, Discord or Teams, or of your own. For one that nobody else may know: `notifyUrl`.",
         schema: urlSchema,
       },
       ca: {

@@ -71,7 +71,7 @@ function hostEdits({ hosts: old, ...was }: ClusterSpec, { hosts, ...is }: Cluste
   const there = is.nodes.filter(({ host }) => moved.some(({ name }) => name === host)).map(({ name }) => name);
   const ports = difference("internalPorts", was.internalPorts, is.internalPorts);
   return [
-    ...change("reload", [...edits, ...difference("dnsName", was.dnsName, is.dnsName)]),
+    ...change("reload", edits),
     ...shutsOut(change("proxy", addresses, [], "clients need the new connection string")),
     ...(there.length > 0 ? change("replace", addresses, there) : []),
     ...change("network", ports, [], "the hosts' firewalls must let the new ports through"),
@@ -92,6 +92,7 @@ export function clusterEdits(old: ClusterSpec, spec: ClusterSpec): readonly Chan
   const subnet = spec.subnet ? edited("subnet", ({ subnet }) => subnet) : [];
   return [
     ...hostEdits(old, spec),
+    ...change("reload", difference("dnsName", old.dnsName, spec.dnsName)),
     ...change("network", subnet),
     ...change("refused", edited("postgres", versionOf), [], anotherVersion),
     ...imageEdits(old, spec),

@@ -165,7 +165,7 @@ const own = {
     default: 7400,
   },
   dnsName: {
-    text: "A name that has the addresses of all `hosts`: clients need no other one. It is yours to make.",
+    text: "The name by which clients on other machines come; the certificate gets it. It is yours to make. With `hosts`, it has the addresses of all, and stands in the connection strings.",
     schema: v.pipe(
       v.string("is not text"),
       v.regex(

@@ -72,10 +72,8 @@ export function validateSpec(
     database: root.read("database"),
     nodes,
     hosts,
-    ...(isSpread({ hosts }) && {
-      internalPorts: root.read("internalPorts"),
-      ...declared({ dnsName: root.read("dnsName") }),
-    }),
+    ...(isSpread({ hosts }) && { internalPorts: root.read("internalPorts") }),
+    ...declared({ dnsName: root.read("dnsName") }),
     ...(mode === "quorum" && { synchronous: readSynchronous(root, ownNodes(nodes).length) }),
     parameters: readParameters(root, { mode, ofNode: false, postgres: version }),
     restart: root.read("restart"),

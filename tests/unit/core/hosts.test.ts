@@ -56,6 +56,16 @@ test("clients get one name, or all addresses", () => {
   expect(stringOf({ dnsName: "db.example.com" })).toContain("@db.example.com:5440/app?");
 });
 
+test("a single host has a name as well", () => {
+  const single = { hosts: undefined, nodes: [{ name: "pg-1" }, { name: "pg-2" }] };
+  const named = declared({ ...single, dnsName: "db.example.com" });
+  expect(named.spec.dnsName).toBe("db.example.com");
+  expect(connectionString(named.plan, 5440, "secret", "/ca.crt")).toContain("@127.0.0.1:5440/app?");
+  expect(compare(declared(single), named).list.map(({ text }) => text)).toEqual([
+    "dnsName = db.example.com (was none)",
+  ]);
+});
+
 test("a preview says what a host or a move costs", () => {
   const more = compare(declared(), declared({ hosts: [a, b, c, d], backups: { host: "c" } }));
   expect(more.list.map(({ cost, text }) => [cost, text])).toEqual([["reload", "host d is new"]]);

@@ -143,6 +143,11 @@ class Telling(unittest.TestCase):
         self.assertEqual(told(silent, nobody), [])
         self.assertEqual(told(), ["shop is healthy again"])
 
+    def test_a_cluster_that_was_never_healthy(self) -> None:
+        host, old = Host(Etcd()), fault("degraded", "packages are old")
+        self.assertEqual(host(fault("down", "nobody leads"), quiet=300), [])
+        self.assertEqual(host(old, quiet=300), ["shop is degraded: packages are old\nmore"])
+
     def test_a_lasting_fault_does_not_hide_later_ones(self) -> None:
         etcd = Etcd()
         host = Host(etcd)
@@ -222,6 +227,13 @@ class Posting(unittest.TestCase):
         self.assertEqual(discord["content"], r"shop is down: slot <!channel\> of @everyone & \*b\*")
         self.assertEqual(discord["allowed_mentions"], {"parse": []})
         self.assertEqual(payload("example.com", message)["reasons"], ["a"])
+
+    def test_teams_gets_a_card(self) -> None:
+        message = Message("shop", "down", ["a"], "shop is down: a\nmore")
+        sent = payload("example.com", message, "/workflows/1/triggers/manual/paths/invoke")
+        card = sent["attachments"][0]["content"]
+        self.assertEqual((sent["type"], card["type"], sent["reasons"]), ("message", "AdaptiveCard", ["a"]))
+        self.assertEqual([each["inlines"][0]["text"] for each in card["body"]], ["shop is down: a", "more"])
 
     def test_the_address_stays_secret(self) -> None:
         url = "https://hooks.slack.com/services/T0/secret"
