@@ -17,7 +17,7 @@ from handover import KeptWal
 from measures import Measures
 from patroni import postgresql  # first: it and the others import each other
 from patroni import __main__ as program
-from patroni import ha, psycopg
+from patroni import api, dcs, ha, psycopg, utils
 from patroni.api import RestApiServer
 from patroni.dcs import Cluster, etcd, etcd3, slot_name_from_member_name
 from patroni.dcs.etcd import AbstractEtcdClientWithFailover as EtcdClient
@@ -35,6 +35,7 @@ from rewind import FormerLead, note_forced_failover
 from role import PLAIN_SESSION, Role, ask_role, tell_role
 from roll_call import RollCall, declared
 from slot_copies import SlotCopies
+from steady import steady
 from tablespaces import with_folders
 from urllib3 import Timeout
 
@@ -79,7 +80,7 @@ def in_plain_session(connect, *arguments, options="", **others):
 class Clock:
     """Patroni's clock. It waits whole seconds for what takes milliseconds."""
 
-    time = staticmethod(time.time)
+    time = staticmethod(steady.time)
 
     def __init__(self, patroni):
         self.patroni = patroni
@@ -107,7 +108,7 @@ class ClockForEtcd:
     """A node that starts a moment before its etcd, as in a new cluster or after a power cut, would look again only after five
     seconds."""
 
-    time = staticmethod(time.time)
+    time = staticmethod(steady.time)
 
     def __init__(self):
         self.pause = 0.1
@@ -210,10 +211,10 @@ def can_rewind(rewind):
     return rewind.enabled and rewind.configuration_allows_rewind(rewind._postgresql.controldata())
 
 
-def with_present_certificate(api):
+def with_present_certificate(server):
     """Patroni takes up a new certificate only if nothing else of its configuration has changed with it, and a new authority only with a
     new certificate. A year later, nobody would get an answer, and nobody be elected."""
-    connection, address = socket.socket.accept(api.socket)
+    connection, address = socket.socket.accept(server.socket)
     return certificate.to_answer().wrap_socket(connection, server_side=True, do_handshake_on_connect=False), address
 
 
@@ -223,6 +224,8 @@ def apply(start_server):
     replace(postmaster, "pg_ctl_start", start_server)
     wrap(EtcdClient, "_get_machines_list", nearest_first)
     wrap(EtcdClient, "_prepare_common_parameters", not_for_long)
+    for each in (program, api, dcs, ha, postgresql, utils):
+        replace(each, "time", steady)
     clock = ClockForEtcd()
     for each in (etcd, etcd3):
         replace(each, "time", clock)

@@ -10,6 +10,7 @@ from urllib.parse import urlparse
 
 import psycopg2
 from replacing import wrap
+from steady import steady
 
 # A cluster's, a database's or a role's defaults may be such that Patroni could not ask its own server anything: on a
 # standby, PostgreSQL takes no query under `serializable`.
@@ -63,8 +64,8 @@ class Lead:
         if not ha.is_leader():
             return False
         decided_by_lease = not self.patroni.config.get("succession") or not ha.sync_mode_is_active()
-        if not decided_by_lease and time.time() - max(renewed, self.proven) > self.lately:
-            asked = time.time()
+        if not decided_by_lease and steady.time() - max(renewed, self.proven) > self.lately:
+            asked = steady.time()
             server.notices.clear()
             with server.cursor() as cursor:
                 cursor.execute(PROOF)

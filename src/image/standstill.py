@@ -18,6 +18,7 @@ from processes import children
 from programs import read_text
 from psycopg2 import extras
 from replacing import expect, wrap
+from steady import steady
 
 logger = logging.getLogger(__name__)
 
@@ -52,7 +53,7 @@ def keep_slots_of_absent(dcs: Any) -> None:
 
     def remember_and_build(build: Callable[..., Any], cluster: Any, slots: Any) -> Any:
         if not dcs._last_retain_slots:
-            dcs._last_retain_slots = dict.fromkeys(cluster.status.retain_slots, time.time())
+            dcs._last_retain_slots = dict.fromkeys(cluster.status.retain_slots, steady.time())
         return build(cluster, slots)
 
     expect(dcs, "_last_retain_slots")

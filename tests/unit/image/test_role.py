@@ -19,7 +19,7 @@ class Certainty(unittest.TestCase):
 
     def is_certain(self, renewed: float, at: float = 100) -> bool:
         self.patroni.ha._leader_expiry = renewed + 20
-        with mock.patch.object(role.time, "time", return_value=at):
+        with mock.patch.object(role.steady, "time", return_value=at):
             return self.lead.is_certain(self.server)
 
     def test_a_lease_that_was_just_renewed_is_enough(self) -> None:
