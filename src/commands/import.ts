@@ -9,7 +9,7 @@ import { abandon, finish, type Moved } from "../importing/finish.ts";
 import { findFollowed, readNodesFiles } from "../importing/follow.ts";
 import { moveIn } from "../importing/moveIn.ts";
 import { provideNewerTools } from "../importing/newerTools.ts";
-import { reopenWith } from "../importing/onSource.ts";
+import { reopenWith, shutOutWith } from "../importing/onSource.ts";
 import { openSource } from "../importing/openSource.ts";
 import { sayWhoSeesMore } from "../importing/rights.ts";
 import { saySorting } from "../importing/settings.ts";
@@ -113,7 +113,8 @@ async function copy(
   const compared = await moveIn({ tools, target, source, follow: options.follow === true, jobs, progress });
   const others = await compareOthers(tools, target, progress);
   const next = options.follow
-    ? `${target.database} follows ${source.name}. When your application can move: ${commandLine(options, "--finish")}`
+    ? `${target.database} follows ${source.name}. When your application can move: ${commandLine(options, "--finish")}
+Before that, stop clients that say \`begin read write\`, as Go's lib/pq does: they could go on writing to the source.`
     : `${source.name} has everything as before.`;
   return report(options, compared, others, next);
 }
@@ -149,7 +150,8 @@ async function end({ options, target, tools, progress, jobs }: Work): Promise<nu
   await readSource(tools); // says why, if it does not answer
   const others = await compareOthers(tools, target, progress); // afterwards, nothing leads to the source any more
   const moved = await finish({ tools, target, progress, jobs }, followed);
-  const next = `The source can only be read now. To open it again, if you go back: ${reopenWith(address, source.dbname!)}`;
+  const next = `The source can only be read now, except by clients that insist on writing (\`begin read write\`). To keep everybody out, in another database there: ${shutOutWith(source.dbname!)}
+To open it again, if you go back: ${reopenWith(address, source.dbname!)}`;
   return report(options, moved, others, next);
 }
 

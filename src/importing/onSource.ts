@@ -112,15 +112,29 @@ export async function removeFromSource(source: Server, name: string): Promise<vo
 export const removeWith = (name: string): string =>
   `select pg_drop_replication_slot(slot_name) from pg_replication_slots where slot_name = '${name}'; drop publication if exists ${name};`;
 
-/** Clients of the source, except those of an import. */
-const clients = `from pg_stat_activity where datname = current_database() and pid <> pg_backend_pid()
-  and backend_type = 'client backend' and application_name <> 'postgres-cluster import'`;
+/**
+ * Clients of the source, except those of an import. Who is neither a superuser nor has `pg_read_all_stats` is not told of what kind
+ * the processes of other roles are, nor since when: each of those counts, unless it replicates.
+ */
+const clients = `from pg_stat_activity where datname = current_database() and pid <> pg_backend_pid() and usesysid is not null
+  and coalesce(backend_type = 'client backend', pid not in (select pid from pg_stat_replication))
+  and application_name <> 'postgres-cluster import'`;
+
+/** What a role has set for itself counts more than what its database has. A provider's own superuser is no application. */
+const undoExceptions = `select format('alter role %I%s reset default_transaction_read_only;', rolname,
+    case when setdatabase <> 0 then format(' in database %I', current_database()) end) as statement
+  from pg_db_role_setting join pg_roles r on r.oid = setrole, pg_options_to_table(setconfig)
+  where setdatabase in (0, (select oid from pg_database where datname = current_database()))
+    and case option_name when 'default_transaction_read_only' then not option_value::bool end
+    and rolcanlogin and has_database_privilege(r.oid, current_database(), 'connect')
+    and (not rolsuper or current_setting('is_superuser')::bool)`;
 
 /** Before anything pauses: whether the source can be closed, and would be closed for everybody. */
 export async function refuseUnclosable(tools: Toolbox): Promise<void> {
-  const found = await tools.row<{ prepared: string[]; others: string[] }>(
+  const found = await tools.row<{ prepared: string[]; others: string[]; undo: string[]; user: string }>(
     "source",
     `select (select coalesce(json_agg(gid), '[]') from pg_prepared_xacts where database = current_database()) as prepared,
+       (select coalesce(json_agg(statement), '[]') from (${undoExceptions}) each) as undo, quote_ident(current_user) as user,
        (select coalesce(json_agg(distinct usename), '[]') ${clients} and not (select rolsuper from pg_roles where rolname = current_user)
           and not (pg_has_role(usesysid, 'usage') or pg_has_role('pg_signal_backend', 'usage') and not (select rolsuper from pg_roles where oid = usesysid))) as others`,
   );
@@ -130,7 +144,11 @@ export async function refuseUnclosable(tools: Toolbox): Promise<void> {
     );
   if (found.others.length > 0)
     throw new UserError(
-      `The import's user may not end the sessions of ${found.others.join(", ")} on the source. End them yourself, or as a superuser there: grant pg_signal_backend to … Nothing was changed.`,
+      `The import's user may not end the sessions of ${found.others.join(", ")} on the source. Nothing was changed. End them yourself, or as a superuser there: grant pg_signal_backend, pg_read_all_stats to ${found.user};`,
+    );
+  if (found.undo.length > 0)
+    throw new UserError(
+      `Roles of the source have a setting by which they would go on writing there after it is closed. Nothing was changed. Remove it there, and run this again: ${found.undo.join(" ")}`,
     );
 }
 
@@ -143,9 +161,10 @@ export async function closeForWrites(session: Asker, database: string): Promise<
   const since = await session.ask(
     `alter database ${name} set default_transaction_read_only = on; select clock_timestamp()::text;`,
   );
+  const present = await session.ask(`select coalesce(array_agg(pid), '{}') ${clients};`);
   await until(
     async () => {
-      const left = `select count(pg_terminate_backend(pid)) ${clients} and backend_start <= '${since}';`;
+      const left = `select count(pg_terminate_backend(pid)) ${clients} and coalesce(backend_start <= '${since}', pid = any('${present}'));`;
       return (await session.ask(left)) === "0" || undefined;
     },
     {
@@ -161,6 +180,10 @@ export const opening = (database: string): string =>
   `alter database ${pg.escapeIdentifier(database)} reset default_transaction_read_only`;
 
 export const reopen = (tools: Toolbox, database: string): Promise<string> => tools.text("source", opening(database));
+
+/** For a person, from another database: this holds also for a superuser, and for a session that insists on writing. */
+export const shutOutWith = (database: string): string =>
+  `alter database ${pg.escapeIdentifier(database)} allow_connections false; select pg_terminate_backend(pid) from pg_stat_activity where datname = ${pg.escapeLiteral(database)};`;
 
 /** For a person: a session that could not write can't change that either. */
 export function reopenWith(address: string, database: string): string {
