@@ -82,7 +82,7 @@ export async function restoreRows(tools: Toolbox, target: Target, source: Source
 }
 
 const damagedIndex =
-  "The source has the same index, and these rows all the same: so that index is damaged, as it can be after an upgrade of the operating system. Remove such rows there until `reindex database` finds none, and import again.";
+  "The source has the same index, and these rows all the same: so that index is damaged, as it can be after an upgrade of the operating system. It also hides them from queries. This finds all: `set enable_indexscan = off; set enable_bitmapscan = off; select COLUMNS from TABLE group by COLUMNS having count(*) > 1`. Remove such rows there, in that session, until `reindex database` finds none, and import again.";
 
 /** Without statistics, the first queries would be slow. */
 export const analyze = (tools: Toolbox, jobs: number): Promise<string> =>
