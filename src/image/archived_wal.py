@@ -6,7 +6,7 @@ import functools
 import os
 import re
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from types import TracebackType
 
 from programs import Failure, Say, execute, find, read_text
@@ -88,12 +88,20 @@ class Archive:
         return None
 
     def find_last(self, timeline: int) -> Commit | None:
-        for name in reversed(self.of(timeline)):
+        return next(self.commits(self.of(timeline)), None)
+
+    def last_before(self, history: History, since: int, until: int) -> int:
+        """The position of the last commit before `until`; `since` if there is none after that."""
+        names = [history.file(number) for number in range(since // SEGMENT, until // SEGMENT + 1)]
+        return max(since, next((each.position for each in self.commits(names) if each.position < until), 0))
+
+    def commits(self, names: Sequence[str]) -> Iterator[Commit]:
+        """In those WAL files, from the last one backwards. A file is read when it is its turn."""
+        for name in reversed(names):
             for record in reversed(self.records(name, "Transaction")):
                 found = re.search(r"lsn: (\S+), .* desc: (?:COMMIT|ABORT)\w* (?:\d+: )?([-\d]+ [\d:.]+) UTC", record)
                 if found:
-                    return Commit(as_time(found[2]), position(found[1]))
-        return None
+                    yield Commit(as_time(found[2]), position(found[1]))
 
     def timelines(self) -> dict[int, Timeline]:
         """All that the repository knows of."""

@@ -85,8 +85,18 @@ def restore_to_target(stanza: str, data: str, options: list[str], say: Say) -> t
     backup = find_backup(backups, timelines, target, given.get("set"))
     until = {name: given[name] for name in ("type", "target", "target-action") if target.stops}
     chosen = {**until, "target-timeline": wal.target_timeline(backup, target.timeline), "set": backup["label"]}
-    server = restore(stanza, data, [*(f"--{name}={value}" for name, value in chosen.items()), FAST], say)
+    as_options = lambda values: [*(f"--{name}={value}" for name, value in values.items()), FAST]
+    server = restore(stanza, data, as_options(chosen), say)
     said = read_log(copy_of(data))
+    if until.get("type") == "time" and (dropped := half_dropped()):
+        # Recovery goes on up to the first commit after that time, and `drop database` removes its files before it commits.
+        stop(server)
+        say(f"once more, since the files of {dropped} were gone before the next commit")
+        history = wal.History(target.timeline, tuple(sorted(timelines[target.timeline].former.items())))
+        stopped_at = replayed(said)  # of that commit, which was read and not applied
+        with Archive(stanza) as archive:
+            last = archive.last_before(history, position(backup["lsn"]["stop"]), stopped_at)
+        server = restore(stanza, data, as_options({**chosen, "type": "lsn", "target": wal.as_lsn(last)}), say)
     reached = last_commit(said) or as_text(backup["timestamp"]["stop"])
     if newest and replayed(said) < newest.position:
         stop(server)
@@ -95,7 +105,16 @@ def restore_to_target(stanza: str, data: str, options: list[str], say: Say) -> t
             " is missing or damaged. To restore what it was before, name a moment before the former with --to"
         )
     say(f"the restored data is of {reached}")
+    if dropped := half_dropped():
+        say(
+            f"nobody can use {dropped}: `drop database` had begun by then. To have it, name an earlier moment with --to"
+        )
     return server, reached
+
+
+def half_dropped() -> str:
+    """The names of such databases of the restored server, for a sentence; empty if it has none."""
+    return ", ".join(ask("postgres", "select datname from pg_database where datconnlimit = -2"))
 
 
 class Target(NamedTuple):

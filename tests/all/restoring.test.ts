@@ -81,6 +81,19 @@ test("after several promotions, that moment comes back; and what a dropped table
   await expect(onPrimary("insert into orders values (11, 999)")).rejects.toThrow(/foreign key/);
 });
 
+test("a database comes back whose drop was the next commit", async () => {
+  await onPrimary("create database quiet");
+  await cluster.sql(await cluster.primary(), "create table kept as select 1 as id", "quiet");
+  await cluster.run("backup");
+  await onPrimary("analyze"); // or autovacuum might commit in between
+  const moment = await now();
+  await onPrimary("drop database quiet");
+  const copy = `${cluster.name}-quiet`;
+  await cluster.run("restore", "--as", copy, "--to", moment);
+  const read = withConnection(new Container(`${copy}-pg-1`), (client) => client.query("table public.kept"), "quiet");
+  expect((await read).rows).toEqual([{ id: 1 }]);
+});
+
 describe("from a backup that is older than a tablespace", () => {
   const volume = "/var/lib/postgresql";
   const count = "select count(*)::int as rows from public.quick";
