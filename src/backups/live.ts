@@ -110,6 +110,8 @@ function remedyFor(code: FaultCode | undefined, plan: ClusterPlan, stanza: strin
       const way = nodes.length > 1 ? `${run("switchover")} --stack ${stack}` : docker(plan, "restart", nodes[0]!);
       return `\`${way}\`: the cluster then writes under names that the repository does not have, and a backup begins by itself`;
     }
+    case "full":
+      return `make room there; or lower \`backups.days\` in ${stackConfigPath(stack)}, or choose another \`backups.folder\`, and run \`${run("up")} --stack ${stack}\`. Then: ${run("backup")} --stack ${stack}`;
     case "key":
       return `set \`backups.s3.accessKey\` and the secret \`s3SecretKey\` to a key that may read, write, list and delete there`;
     case "bucket":

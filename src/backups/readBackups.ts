@@ -23,13 +23,14 @@ export interface ScopeBackups {
   readonly newestWalAt?: number;
 }
 
-/** Faults that a person has to end (image/repository.py and image/owner.py). */
+/** Faults that a person has to end (image/repository.py, image/owner.py and image/backup.py). */
 export type FaultCode =
   | "other database"
   | "other cluster"
   | "other past"
   | "passphrase"
   | "no index"
+  | "full"
   | "key"
   | "bucket";
 

@@ -66,11 +66,20 @@ COMPARED = "--delta"
 FROM_PRIMARY = "--backup-standby=n"
 
 
+def make_room(stanza: str, say: Say) -> None:
+    """pgBackRest removes what has had its time only after a backup, which a full repository does not take. Raises Failure if it stays
+    full."""
+    free = lambda: shutil.disk_usage(REPOSITORY).free
+    if not os.path.exists(REPOSITORY) or free() >= ROOM:
+        return
+    if repository.described(stanza)["backup"]:
+        say("the repository is full: what is older than `backups.days` is removed first")
+        pgbackrest(stanza, "expire")
+    if free() < ROOM:
+        raise Failure(f"there is no room left in the repository: {megabytes(free())} are free", "full")
+
+
 def take(stanza: str, kind: str, say: Say) -> None:
-    if os.path.exists(REPOSITORY) and shutil.disk_usage(REPOSITORY).free < ROOM:
-        raise Failure(
-            f"there is no room left in the repository: {megabytes(shutil.disk_usage(REPOSITORY).free)} are free"
-        )
     repository.refuse_weak_key(stanza)
     conflict = ended_conflict(stanza)
     say(f"{'full' if kind == 'full' else 'differential'} backup")
@@ -163,6 +172,7 @@ def forget(stanza: str) -> None:
 def prepare(stanza: str, say: Say, begins: bool = False) -> None:
     """Has the repository ready for its backups. When this process `begins`, also says if it has those of another database."""
     owner.claim(stanza)
+    make_room(stanza, say)
     if begins:
         repository.refuse_weak_key(stanza)  # now, while `up` still looks
     found = repository.described(stanza)

@@ -3,6 +3,7 @@ machine, or have another past. Notes in the repository itself say so, for whoeve
 """
 
 import contextlib
+import errno
 import fcntl
 import json
 import os
@@ -70,7 +71,12 @@ def sign_for(stanza: str, force: bool) -> None:
         hold_off(stanza)
         raise Failure("the repository belongs to another cluster of this name, which uses it", "other cluster")
     if sign.get("cluster") != own or sign["at"] < now - SIGN:
-        write_note("owner", stanza, {"cluster": own, "at": int(now)})
+        try:
+            write_note("owner", stanza, {"cluster": own, "at": int(now)})
+        except OSError as error:
+            # A full repository stays its owner's, who alone may make room there, and says if that fails.
+            if error.errno != errno.ENOSPC or sign.get("cluster") != own:
+                raise
 
 
 # ---- Another past: the cluster went back to an older state by itself, with the snapshot of a running machine, or while the repository

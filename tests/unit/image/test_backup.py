@@ -37,5 +37,29 @@ class Source(unittest.TestCase):
         self.assertEqual(self.copy(DAMAGED, DAMAGED), [again])
 
 
+class Room(unittest.TestCase):
+    def make_room(self, before: int, after: int) -> list[str]:
+        """What pgBackRest is told, with so many bytes free before and after that."""
+        pgbackrest = mock.Mock()
+        usage = lambda _: mock.Mock(free=after if pgbackrest.called else before)
+        with (
+            mock.patch.object(backup, "pgbackrest", pgbackrest),
+            mock.patch.object(backup, "REPOSITORY", "/"),
+            mock.patch.object(backup.shutil, "disk_usage", usage),
+            mock.patch.object(backup.repository, "described", return_value={"backup": [{}]}),
+        ):
+            backup.make_room("shop", lambda _: None)
+        return [call.args[1] for call in pgbackrest.mock_calls]
+
+    def test_what_has_expired_leaves_a_full_repository_before_a_backup(self) -> None:
+        self.assertEqual(self.make_room(backup.ROOM, backup.ROOM), [])
+        self.assertEqual(self.make_room(0, backup.ROOM), ["expire"])
+
+    def test_one_that_stays_full_is_a_fault_of_its_own(self) -> None:
+        with self.assertRaises(backup.Failure) as raised:
+            self.make_room(0, 1000)
+        self.assertEqual(raised.exception.code, "full")
+
+
 if __name__ == "__main__":
     unittest.main()
