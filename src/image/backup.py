@@ -315,8 +315,8 @@ def describe_all() -> dict[str, Any]:
             newest = repository.newest_wal(known, lead_of(stanza))
             found[stanza] |= known | {"newest_wal": newest, "newest_at": repository.came_at(known, newest)}
             seen = noted(f"{stanza}.look")
-            # One from before the newest backup says nothing of it.
-            if seen.get("newest", "") != repository.newest_backup(known):
+            # One from before the newest backup says nothing of it. And what it has missed may have come since.
+            if seen.get("newest", "") != repository.newest_backup(known) or seen.get("missing"):
                 # What is on its way must not look like what is missing, also when this container has just begun.
                 seen = repository.look(stanza, lead_of(stanza) or handover.hold(stanza))
             found[stanza] |= seen

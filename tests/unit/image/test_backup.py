@@ -61,5 +61,27 @@ class Room(unittest.TestCase):
         self.assertEqual(raised.exception.code, "full")
 
 
+class Remembered(unittest.TestCase):
+    def missing(self, earlier: list[str], now: list[str]) -> list[str]:
+        notes = {"shop": {}, "shop.look": {"newest": "first", "missing": earlier, "lead": [2, 5]}}
+        repository = mock.Mock(newest_backup=lambda _: "first", look=lambda *_: {"missing": now})
+        with mock.patch.multiple(
+            backup,
+            declared=lambda: {"stanzas": ["shop"]},
+            noted=notes.get,
+            info=lambda _: {},
+            repository=repository,
+            owner=mock.Mock(read_conflict=lambda _: None),
+        ):
+            return backup.describe_all()["shop"]["missing"]
+
+    def test_what_was_missing_is_looked_for_again_before_it_is_told(self) -> None:
+        self.assertEqual(self.missing(["1 WAL file"], []), [])
+        self.assertEqual(self.missing(["1 WAL file"], ["2 WAL files"]), ["2 WAL files"])
+
+    def test_otherwise_the_last_look_is_enough(self) -> None:
+        self.assertEqual(self.missing([], ["1 WAL file"]), [])
+
+
 if __name__ == "__main__":
     unittest.main()
