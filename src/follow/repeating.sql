@@ -5,6 +5,25 @@ create or replace function postgres_cluster.written_statement(tag text, context 
   select postgres_cluster.running_statement(postgres_cluster.running_string(context), tag) where tag not in ('CREATE TABLE AS', 'SELECT INTO')
 $$;
 
+-- Of the names that the pattern's first group has, with commas between: for each whether it means a temporary table of this session.
+create or replace function postgres_cluster.temporary(statement text, pattern text) returns setof bool
+  language sql set search_path = pg_catalog, pg_temp as $$
+  select exists (select from pg_class where relnamespace = pg_my_temp_schema() and relname = part[cardinality(part)]
+                    and (cardinality(part) = 1 or part[1] ~ '^pg_temp(_\d+)?$'))
+    from (select '(?:(?:"(?:[^"]|"")+"|[^\W\d][\w$]*)\.)?(?:"(?:[^"]|"")+"|[^\W\d][\w$]*)') each(name),
+         regexp_matches(statement, replace(pattern, 'NAME', name), 'gi') names, regexp_matches(names[1], name, 'g') one, parse_ident(one[1]) part
+$$;
+
+-- An event trigger is not told what a right is about. There, the same name may be that of a table that lasts.
+create or replace function postgres_cluster.grants_on_temporary(tag text, statement text) returns bool
+  language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare found bool[] := array(select postgres_cluster.temporary(statement, '\mon\s+(?:table\s+|sequence\s+)?(NAME(?:\s*,\s*NAME)*)\s+(?:to|from)\M')
+                               where tag in ('GRANT', 'REVOKE'));
+begin
+  if found @> '{true, false}' then raise exception 'it is about temporary tables and others at once'; end if;
+  return true = any(found);
+end $$;
+
 -- The same within a transaction, which a subscription's worker has, and without rows. `changed`: what it has made or altered.
 create or replace function postgres_cluster.repeatable(tag text, statement text, changed oid[]) returns text
   language plpgsql set search_path = pg_catalog, pg_temp as $$
@@ -14,6 +33,8 @@ begin
         changed[1]::regclass, string_agg(concat_ws(' ', quote_ident(attname),
         format_type(atttypid, atttypmod), 'collate ' || nullif(attcollation, typcollation)::regcollation), ', ' order by attnum))
       from pg_attribute join pg_type t on t.oid = atttypid where attrelid = changed[1] and attnum > 0);
+  elsif tag = 'CREATE TABLE' and changed is not null and true in (select postgres_cluster.temporary(statement, '[(,]\s*like\s+(NAME)')) then
+    raise exception 'it is made like a temporary table';
   elsif tag = 'CREATE INDEX' then
     statement := (select case when indisvalid then replace(pg_get_indexdef(indexrelid), ' ON ONLY ', ' ON ') else pg_get_indexdef(indexrelid) end
                     from pg_index where indexrelid = any(changed) limit 1);
@@ -34,6 +55,13 @@ create or replace function postgres_cluster.computed_values(target oid) returns 
    where (attrelid = target or attrelid in (select relid from pg_partition_tree(target)))
      and adbin::text !~ '^{CONST' and (attmissingval is not null or attgenerated = '')
      and age(a.xmin) <= age(pg_current_xact_id()::xid)
+$$;
+
+-- For the event of a rewrite: whether it puts values into the rows that another node would compute for itself.
+create or replace function postgres_cluster.rewrite_computes() returns bool language sql set search_path = pg_catalog, pg_temp as $$
+  -- 2: since a column was added, whose value is computed for each row. Any other rewrite takes along those that were kept once for all.
+  select pg_event_trigger_table_rewrite_reason() & 2 > 0
+      or exists (select from postgres_cluster.computed_values(pg_event_trigger_table_rewrite_oid()) where value is not null)
 $$;
 
 -- What rows have in a column that was added after them: PostgreSQL keeps it once for all of them.

@@ -124,7 +124,7 @@ begin
    where not in_extension and not coalesce(postgres_cluster.is_own(schema_name), false) and coalesce(object_identity, '') !~ '\mpg_temp\.'
      and not (classid = 'pg_trigger'::regclass and exists (select from pg_trigger t join pg_proc p on p.oid = tgfoid
                 where t.oid = c.objid and postgres_cluster.is_own(pronamespace::regnamespace::text)));
-  if changed is null then return; end if;
+  if changed is null or postgres_cluster.grants_on_temporary(tag, statement) then return; end if;
   if tag = 'CREATE EXTENSION' then
     statement := postgres_cluster.extension_statement(changed[1]);
     if statement is null then return; end if;
@@ -220,10 +220,9 @@ end $$;
 alter function postgres_cluster.replace_rows owner to subscriber;
 revoke execute on function postgres_cluster.replace_rows from public;
 
-create or replace function postgres_cluster.note_rewrite() returns event_trigger language plpgsql set search_path = '' as $$
+create or replace function postgres_cluster.note_rewrite() returns event_trigger language plpgsql security definer set search_path = '' as $$
 begin
-  -- 2: since a column was added, whose value is computed for each row.
-  if pg_event_trigger_table_rewrite_reason() & 2 > 0 then perform set_config('postgres_cluster.rewritten', 'on', true); end if;
+  if postgres_cluster.rewrite_computes() then perform set_config('postgres_cluster.rewritten', 'on', true); end if;
 end $$;
 
 -- Whoever owns a database may create some. The others take a superuser, here and there.

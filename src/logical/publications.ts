@@ -23,13 +23,16 @@ export async function setPublications(client: Client, { publications }: LogicalS
     await client.query(`create publication ${ownPublication} for table postgres_cluster.statements
       with (publish = 'insert')`);
   }
-  await client.query("delete from postgres_cluster.published_schemas; delete from postgres_cluster.unsent");
+  await client.query("delete from postgres_cluster.published_schemas");
+  const unsent = (await client.query("delete from postgres_cluster.unsent returning relation")).rows.map(
+    ({ relation }) => relation,
+  );
   for (const { name, comment } of rows) {
     const declared = publications.some((each) => each.name === name);
     if (comment === mark && !declared) await client.query(`drop publication ${pg.escapeIdentifier(name)}`);
   }
   for (const [index, publication] of publications.entries()) {
-    await asDeclared(`publications[${index}] (${publication.name})`, () => declare(client, publication));
+    await asDeclared(`publications[${index}] (${publication.name})`, () => declare(client, publication, unsent));
   }
   const [ambiguous] = await findAmbiguous(client, publications);
   if (ambiguous) throw new UserError(ambiguous);
@@ -57,8 +60,8 @@ const content = `jsonb_build_array(puballtables, pubinsert, pubupdate, pubdelete
        (select relation from postgres_cluster.tables_in_schemas where publication = $1))),
   (select jsonb_agg(pnnspid order by pnnspid) from pg_publication_namespace where pnpubid = p.oid))::text`;
 
-/** Made anew under another name, and exchanged for the present one if that has another content. */
-async function declare(client: Client, publication: PublicationSpec): Promise<void> {
+/** Made anew under another name, and exchanged for the present one if that has another content. `unsent`: as in setup.sql. */
+async function declare(client: Client, publication: PublicationSpec, unsent: readonly number[]): Promise<void> {
   const name = pg.escapeIdentifier(publication.name);
   await declareSchemas(client, publication);
   await client.query(definition(publication, temporary));
@@ -74,6 +77,7 @@ async function declare(client: Client, publication: PublicationSpec): Promise<vo
     await client.query(`alter publication ${temporary} rename to ${name}`);
   }
   await client.query("select from postgres_cluster.publish_tables(false)");
+  await client.query("select postgres_cluster.identify_rows(oid) from pg_class where oid = any($1)", [unsent]);
   await client.query(`comment on publication ${name} is '${mark}'`);
   await refuseUnwritable(client, publication);
 }

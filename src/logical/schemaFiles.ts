@@ -132,11 +132,18 @@ export async function applyFile(
     for (const { changesRows, sql } of parts) {
       if (changesRows && trial) await tryWithoutRows(client, () => run(sql));
       else await run(changesRows ? sql : record(sql));
+      if (!changesRows) await run(recordValues);
     }
     // Settings of this file are not meant for the next one, nor for a subscriber's worker.
     await run(record("reset all"));
   });
 }
+
+/** What older rows have in a new column with a default such as `now()`: each node has computed its own. */
+const recordValues = `insert into postgres_cluster.statements (sql)
+  select format('select postgres_cluster.set_value(%L, %L, %L)', relation, name, value)
+    from (select distinct attrelid from pg_attribute where atthasmissing) t, postgres_cluster.computed_values(attrelid)
+   where value is not null`;
 
 /** Triggers that wait for the end of a transaction would run as whoever commits it. */
 export async function runDeferred(client: Client, author: Author): Promise<void> {

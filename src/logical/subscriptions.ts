@@ -1,13 +1,21 @@
 import pg, { type Client } from "pg";
 import { UserError } from "../core/userError.ts";
-import { lastError } from "../follow/conflicts.ts";
+import { conflictsIn, lastError, sqlName } from "../follow/conflicts.ts";
 import { awaitPosition, createSlot, dropSubscription, hasSlot } from "../follow/subscription.ts";
 import { inTransaction, patiently } from "../follow/waiting.ts";
 import { ownPublication } from "./publications.ts";
 import { catchUpSchema, copySchema } from "./schemaCopy.ts";
 import { mendTables } from "./structure.ts";
 import { publisherConninfo, type Subscriber, subscriptionName } from "./subscriber.ts";
-import { awaitCopies, emptyTables, matchTables, publishedTables, recordCopies, statements } from "./tables.ts";
+import {
+  awaitCopies,
+  emptyTables,
+  matchTables,
+  type PublishedTable,
+  publishedTables,
+  recordCopies,
+  statements,
+} from "./tables.ts";
 
 /** Brings one subscriber to what is declared, and copies what it lacks: the schema, and the rows of single tables. */
 export async function convergeSubscriber(subscriber: Subscriber): Promise<void> {
@@ -20,11 +28,19 @@ export async function convergeSubscriber(subscriber: Subscriber): Promise<void> 
   const { publisher, container } = subscriber;
   const explain = async () => `${await lastError(container)}\n\`verify\` says what to do.`;
   const caughtUp = () => awaitPosition(publisher.client, name, explain);
-  await caughtUp().catch(async (error) => {
-    // What is still to come may have made the same by then: it is passed over (setup.sql).
-    if (!(error instanceof UserError) || !(await mendTables(subscriber, published))) throw error;
+  // What is still to come may have made the same by then: it is passed over (setup.sql).
+  const mend = (which: () => Promise<readonly PublishedTable[]>) => async (error: unknown) => {
+    if (!(error instanceof UserError) || !(await mendTables(subscriber, await which()))) throw error;
     await caughtUp();
-  });
+  };
+  // That one first: the others may only be behind, and need schemas or types that are still on their way.
+  const inTheWay = async () => {
+    const name = conflictsIn(await container.logTail(200)).at(-1)?.table;
+    return published.filter(({ table }) => name !== undefined && sqlName(table) === sqlName(name));
+  };
+  await caughtUp()
+    .catch(mend(inTheWay))
+    .catch(mend(async () => published));
   await mendTables(subscriber, published, caughtUp);
   await setBinary(subscriber, await canTravelAsBytes(subscriber));
   await matchTables(subscriber);

@@ -139,10 +139,9 @@ begin
   perform set_config('upgrade.rewritten', '', true);
 end $$;
 
-create function upgrade.note_rewrite() returns event_trigger language plpgsql set search_path = pg_catalog, pg_temp as $$
+create function upgrade.note_rewrite() returns event_trigger language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 begin
-  -- 2: since a column was added, whose value is computed for each row.
-  if pg_event_trigger_table_rewrite_reason() & 2 > 0 then
+  if upgrade.rewrite_computes() then
     perform set_config('upgrade.rewritten', btrim(concat(current_setting('upgrade.rewritten', true), ' ', pg_event_trigger_table_rewrite_oid())), true);
   end if;
 end $$;
@@ -167,6 +166,7 @@ end $$;
 create function upgrade.what_was_made(tag text, written text) returns text language sql as $$
   select upgrade.repeatable(tag, written, array_agg(objid order by objsubid)) from pg_event_trigger_ddl_commands()
    where coalesce(object_identity, '') !~ '\m(pg_temp(_\d+)?|repack)\.|^repack_trigger ' and coalesce(written, '') !~ '\mrepack_trigger$'
+     and not upgrade.grants_on_temporary(tag, written)
   having count(*) > 0 or tag ~ '^ALTER (PUBLICATION|EXTENSION)'
 $$;
 

@@ -103,6 +103,48 @@ test("what can't be told is said at that moment, loses no row, and `up` mends it
   expect(await outcome("twice")).toEqual([[], [1]]);
 });
 
+test("a temporary table stays the session's own, whatever it is called", async () => {
+  const said = await asOwner(
+    "create table shadowed (id int primary key); create temp table shadowed (id int)",
+    "grant select on shadowed to public",
+    "grant insert on public.shadowed to public",
+    "create table alike (like shadowed including all); insert into alike values (1); insert into public.shadowed values (1)",
+  );
+  expect(said.join()).toMatch(/do not get this change: it is made like a temporary table/);
+  expect((await stack.faults()).map(({ detail }) => detail)).toEqual([expect.stringMatching(/alike.*not published/)]);
+  const may = (right: string) => `has_table_privilege('public', 'shadowed', '${right}') as "${right}"`;
+  expect(await stack.onSubscriber(`select ${may("select")}, ${may("insert")}`)).toEqual([
+    { select: false, insert: true },
+  ]);
+  await stack.cluster.up();
+  expect(await outcome("alike", "shadowed")).toEqual([[], [1, 1]]);
+});
+
+test("older rows have the publisher's `now()`, also after a rewrite or by a file", async () => {
+  await asOwner(
+    "create table dated (id int primary key, n int); insert into dated values (1, 1)",
+    "alter table dated add column made timestamptz default now(), alter column n type bigint",
+  );
+  expect(await outcome("dated")).toEqual([[], [1]]);
+  stack.declare("dated.sql", "alter table dated add column changed timestamptz default now()");
+  await stack.cluster.up();
+  expect(await outcome("dated")).toEqual([[], [1]]);
+});
+
+test("`status` sees a subscriber that stands, and `up` makes only the table in its way", async () => {
+  await asOwner("create table lacking (id int primary key)");
+  expect(await outcome("lacking")).toEqual([[], [0]]);
+  await stack.onSubscriber("drop table lacking");
+  await asOwner(
+    "insert into lacking values (1)",
+    "create type later as enum ('x'); create table behind (id int primary key, l later); insert into behind values (1, 'x')",
+  );
+  const seen = async () => /pg-2 has applied nothing/.test((await stack.cluster.try("status")).stdout) || undefined;
+  await until(seen, { timeout: 180_000, interval: 10_000, onTimeout: () => new Error("`status` does not see it") });
+  await stack.cluster.up();
+  expect(await outcome("lacking", "behind")).toEqual([[], [1, 1]]);
+});
+
 test("what was changed without a word is named, and `up` mends it", async () => {
   // As with `event_triggers` switched off by a superuser.
   await stack.onPublisher("alter table a add column silent int default 7; alter table a alter column t type varchar");
