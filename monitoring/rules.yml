@@ -86,6 +86,13 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }}: {{ $value }} of the declared standbys do not follow {{ $labels.instance }}"
           description: "what is wrong, and what to do: npm run status -- --stack {{ $labels.cluster }}"
+      - alert: PostgresSubscriptionStands
+        expr: postgres_cluster_subscription_stands_seconds > 60
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.cluster }}: {{ $labels.instance }} has applied nothing of the publisher's for {{ $value | humanizeDuration }}"
+          description: "why, and what to do: npm run verify -- --stack {{ $labels.cluster }}"
       - alert: PostgresDatabaseClosed
         expr: postgres_cluster_database_closed > 0
         labels:

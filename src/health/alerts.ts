@@ -150,6 +150,13 @@ const warnings: Rules = {
     lasts: minute,
     says: "{value} of the declared standbys do not follow {instance}",
   },
+  PostgresSubscriptionStands: {
+    check: "subscription",
+    measure: "subscription_stands_seconds",
+    above: minute,
+    says: "{instance} has applied nothing of the publisher's for {value}",
+    remedy: `why, and what to do: ${run("verify")} --stack {cluster}`,
+  },
   PostgresDatabaseClosed: {
     check: "closed",
     measure: "database_closed",

@@ -41,6 +41,7 @@ MEANINGS = {
     "standbys_missing": "On a primary: declared standbys that do not stream from it.",
     "replication_lag_bytes": "On a primary: WAL that a standby has not replayed yet.",
     "replay_lag_seconds": "On a standby: since the last commit that it has replayed, while there is more to replay.",
+    "subscription_stands_seconds": "On a subscriber: for how long no worker that applies changes has lasted, as far as was seen.",
     "slot_kept_bytes": "WAL that a slot holds back.",
     "slot_kept_ratio": "The same, as a share of what it may; 1 if the slot is lost.",
     "archive_waiting_seconds": "On a primary: for how long the oldest WAL file has been waiting for the repository.",

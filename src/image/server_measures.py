@@ -41,6 +41,10 @@ union all (select 'prepared_transaction_seconds', json_build_object('database', 
     'transaction', quote_literal(gid)), extract(epoch from now() - prepared)
   from here, pg_prepared_xacts where not standby and prepared < now() - interval '10 s' order by prepared limit 1)
 union all select 'waiting', json_build_object('pid', pid, 'since', xact_start), 0 from client where wait_event = 'SyncRep'
+union all select 'unapplied', json_build_object('subscription', subname), 0 from here, pg_subscription s
+  where not standby and subenabled and starts_with(subname, 'subscriber_') and not exists (
+    select from pg_stat_subscription join pg_stat_activity using (pid)
+      where subid = s.oid and worker_type = 'apply' and backend_start < now() - interval '3 s')
 union all select 'database_closed', json_build_object('database', datname, 'how', how, 'statement', statement), 1
   from here, pg_database d join pg_roles r on r.oid = datdba and rolname = datname and datname ~ '^[a-z_][a-z0-9_]*$', lateral (
     select 'lets nobody in', format('alter database %%I allow_connections true', datname) where not datallowconn
@@ -119,7 +123,7 @@ class Server:
     def __init__(self) -> None:
         self.sizes = Seldom(lambda cursor: rows(cursor, SIZES), time.monotonic)
         self.sequences = Seldom(of_sequences, time.monotonic, 600)
-        self.waiting: dict[str, float] = {}
+        self.seen: dict[str, dict[str, float]] = {}
         self.lock = threading.Lock()
         self.connection: Any = None
 
@@ -145,14 +149,15 @@ class Server:
                 self.sequences.hurry(60)
             found += sequences
         none = [Metric(name, 0) for name in always if all(each.name != name for each in found)]
-        return [*found, *none, *sizes, Metric("commit_waits_seconds", self.longest_wait(found))]
+        commits = Metric("commit_waits_seconds", self.longest("waiting", found))
+        return [*found, *none, *sizes, commits, Metric("subscription_stands_seconds", self.longest("unapplied", found))]
 
-    def longest_wait(self, found: list[Metric]) -> float:
-        """PostgreSQL does not say since when a commit waits: it does as long as it was seen waiting each time."""
+    def longest(self, name: str, found: list[Metric]) -> float:
+        """PostgreSQL does not say since when a commit waits, or no worker lasts: as long as that was seen each time."""
         now = time.monotonic()
-        waiting = [json.dumps(each.labels) for each in found if each.name == "waiting"]
-        self.waiting = {each: self.waiting.get(each, now) for each in waiting}
-        return max((now - since for since in self.waiting.values()), default=0)
+        present = [json.dumps(each.labels) for each in found if each.name == name]
+        self.seen[name] = {each: self.seen.get(name, {}).get(each, now) for each in present}
+        return max((now - since for since in self.seen[name].values()), default=0)
 
 
 def connect(database: str = "postgres") -> Any:
