@@ -1,7 +1,7 @@
 import type * as docker from "@pulumi/docker";
 import type * as pulumi from "@pulumi/pulumi";
 import { labels } from "../src/core/labels.ts";
-import { paths } from "../src/core/paths.ts";
+import { addressOf, paths } from "../src/core/paths.ts";
 import type { ClusterPlan, ContainerPlan, NodePlan } from "../src/core/plan.ts";
 import { cpuPeriod } from "../src/core/spec.ts";
 
@@ -54,7 +54,8 @@ export function containerArgs(inputs: CommonInputs, planned: ContainerPlan): doc
   const { name, container, aliases, ports, cpuShares } = planned;
   return {
     name: container,
-    hostname: name,
+    // Docker tells it to all in the network, where an application may have a `proxy` of its own. Who keeps data goes by its name.
+    hostname: planned.keeps ? name : addressOf(name),
     image,
     networksAdvanced: [{ name: network, aliases: [...aliases] }],
     user: "postgres",

@@ -42,7 +42,7 @@ def ask_each(urls: Mapping[str, str]) -> dict[str, list[Measure] | None]:
 
 def of_hosts(config: Mapping[str, Any], memory: Memory) -> list[Fault]:
     """Of the containers that can be asked only on their own host."""
-    beside, name = config.get("beside", {}), socket.gethostname()
+    beside, name = config.get("beside", {}), socket.gethostname().partition(".")[0]
     if name not in beside:
         return []
     own = of_each(ask_each(beside[name]), config["limits"])

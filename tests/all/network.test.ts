@@ -109,6 +109,13 @@ describe("a primary and a standby", () => {
     await cluster.up();
   });
 
+  test("the network has no `proxy`, which would take the place of an application's own", async () => {
+    const { NetworkSettings } = (await cluster.container("proxy").inspect())!;
+    const { Aliases, DNSNames } = NetworkSettings.Networks[cluster.name] as { Aliases: string[]; DNSNames?: string[] };
+    expect(DNSNames ?? Aliases).toContain("proxy.cluster.internal");
+    expect(DNSNames ?? Aliases).not.toContain("proxy");
+  });
+
   test("a container that was connected again without its name gets it back", async () => {
     const network = docker.getNetwork(cluster.name);
     const leader = await cluster.primary();
