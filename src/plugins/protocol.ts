@@ -81,7 +81,9 @@ export class EngineLog {
     const { DEBUG: debug, INFO: info, WARNING: warning, ERROR: error } = engine.LogSeverity;
     const request = new engine.LogRequest().setUrn(urn).setMessage(message).setEphemeral(true);
     request.setSeverity({ debug, info, warning, error }[severity]);
-    this.#client ??= new engineService.EngineClient(this.#address, grpc.credentials.createInsecure());
+    this.#client ??= new engineService.EngineClient(this.#address, grpc.credentials.createInsecure(), {
+      "grpc.enable_http_proxy": 0, // it is on this machine
+    });
     const client = this.#client;
     return new Promise((resolve) => {
       client.log(request, (failure) => {

@@ -12,6 +12,10 @@ if (!process.features.typescript) {
   process.exit(32); // Pulumi's SDK: "the user has been told"
 }
 
+// The SDK talks to Pulumi on this machine, and would do that through the `https_proxy` of a company, too.
+const { no_grpc_proxy: direct, no_proxy: usually } = process.env;
+process.env.no_grpc_proxy = [direct || usually, "127.0.0.1"].filter(Boolean).join(",");
+
 // Otherwise the SDK and the program are compiled, and types stripped, on every run. A cache chosen by the caller takes
 // precedence.
 module.enableCompileCache(process.env.NODE_COMPILE_CACHE ?? compileCache);
