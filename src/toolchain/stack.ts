@@ -211,6 +211,7 @@ export async function ensureStack(prepared: Prepared, stack: string, progress: P
     if (salt !== undefined && salt !== encryptionSalt) replaceFile(file, withSalt(text, salt));
     return;
   }
+  if (backend.folder === undefined && (await hasStack(prepared, stack))) return;
   const usable = encryptionSalt !== undefined && (hasSecrets || (await passphraseFits(passphrase, encryptionSalt)));
   if (backend.folder !== undefined && !usable) {
     // The salt of another checkout protects nothing here: this one gets its own.
@@ -223,8 +224,19 @@ export async function ensureStack(prepared: Prepared, stack: string, progress: P
   } catch (error) {
     if (!(error instanceof CommandError)) throw error;
     if (/incorrect passphrase/.test(error.message)) throw new UserError(wrongPassphraseMessage(stack, passphrase));
-    // Only backends other than files get here with an existing stack.
+    // Another command has made it meanwhile.
     if (!/already exists/.test(error.message)) throw error;
+  }
+}
+
+/** Only reads: an attempt to create it would need its lock, which a run may have, or may have left. */
+async function hasStack(prepared: Prepared, stack: string): Promise<boolean> {
+  try {
+    await pulumi(prepared, ["stack", "export", "--stack", stack, "--non-interactive"]);
+    return true;
+  } catch (error) {
+    if (error instanceof CommandError && /no stack named/.test(error.message)) return false;
+    throw error;
   }
 }
 

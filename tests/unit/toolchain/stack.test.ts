@@ -191,3 +191,18 @@ test("a stack that is there keeps its salt, whatever version control brings", as
   }
   rmSync(folder, { recursive: true });
 });
+
+test("a stack in a bucket is only read, since it may be locked, and is made if it is not there", async () => {
+  const folder = mkdtempSync(join(tmpdir(), "postgres-cluster-bucket-"));
+  mkdirSync(join(folder, "configs"));
+  const cli = join(folder, "pulumi");
+  const script = `echo "$2" >> asked; case "$*" in *export*new*) echo "error: no stack named 'new' found" >&2; exit 6;; esac`;
+  writeFileSync(cli, `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+  const prepared = { project: folder, backend: {}, pulumi: { cli } } as unknown as Prepared;
+  for (const stack of ["shop", "new"]) {
+    writeFileSync(join(folder, "configs", `Pulumi.${stack}.yaml`), "config: {}\n");
+    await ensureStack(prepared, stack, createProgress());
+  }
+  expect(readFileSync(join(folder, "asked"), "utf8")).toBe("export\nexport\ninit\n");
+  rmSync(folder, { recursive: true });
+});
