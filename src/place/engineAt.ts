@@ -1,5 +1,5 @@
 import { spawn } from "node:child_process";
-import { hash } from "node:crypto";
+import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, rmSync, statSync } from "node:fs";
 import { Agent } from "node:http";
 import { connect, type Socket } from "node:net";
@@ -44,7 +44,7 @@ function folder(): string {
   return own;
 }
 
-/** All connections share one login, because a server refuses some of many at once. */
+/** All connections share one login, also those of several processes: a server refuses some of many at once, and a firewall many in a row. */
 export function sshOptions(): readonly string[] {
   const options = {
     BatchMode: "yes",
@@ -92,18 +92,18 @@ function sshAgent(address: string): Agent {
 /** Returns the socket on this machine that leads to the Engine, until `ended`. Throws with the words of ssh. */
 async function openTunnel(address: string, ended: () => void): Promise<string> {
   const { username, hostname, port, pathname } = new URL(address);
-  const socket = join(folder(), `${process.pid}-${hash("sha256", address).slice(0, 8)}`);
+  const socket = join(folder(), randomBytes(8).toString("hex"));
   const args = [
     ...sshOptions(),
-    // Its end must be that of the tunnel, which a shared login would outlive.
-    ...["-S", "none", "-o", "ExitOnForwardFailure=yes", "-o", "StreamLocalBindUnlink=yes"],
+    ...["-T", "-o", "ExitOnForwardFailure=yes"],
     ...(username ? ["-l", decodeURIComponent(username)] : []),
     ...(port ? ["-p", port] : []),
-    ...["-N", "-L", `${socket}:${pathname.length > 1 ? pathname : "/var/run/docker.sock"}`, "--", hostname],
+    ...["-L", `${socket}:${pathname.length > 1 ? pathname : "/var/run/docker.sock"}`, "--", hostname],
+    "cat", // keeps the shared login for as long as this process lives, and ends with that login
   ];
-  const ssh = spawn("ssh", args, { stdio: ["ignore", "ignore", "pipe"] });
+  const ssh = spawn("ssh", args, { stdio: ["pipe", "ignore", "pipe"] });
   ssh.unref();
-  (ssh.stderr as Socket).unref();
+  for (const pipe of [ssh.stdin, ssh.stderr]) (pipe as Socket).unref();
   let [complaint, failure] = ["", undefined as Error | undefined];
   ssh.stderr.setEncoding("utf8").on("data", (text) => {
     complaint += text;
@@ -113,7 +113,7 @@ async function openTunnel(address: string, ended: () => void): Promise<string> {
   });
   ssh.on("exit", (code) => {
     failure = new Error(complaint.trim() || `ssh to ${hostname} ended with exit code ${code}`);
-    rmSync(socket, { force: true }); // the next one has to make it
+    rmSync(socket, { force: true });
   });
   process.on("exit", () => {
     ssh.kill();
@@ -127,7 +127,7 @@ async function openTunnel(address: string, ended: () => void): Promise<string> {
     timeout: 15_000,
     interval: 20,
     onTimeout: () => {
-      ssh.kill(); // its end would take the socket from the next one
+      ssh.kill();
       return new Error(`ssh to ${hostname} takes more than 15 s. ${complaint.trim()}`);
     },
   });
