@@ -68,7 +68,8 @@ const cutOff: Fault = {
   undo: async (container, { plan }) => {
     const found = await container.inspect();
     if (found === undefined || plan.network in found.NetworkSettings.Networks) return;
-    const EndpointConfig = { Aliases: [...planOf(plan, found.Config.Hostname).aliases] };
+    const { aliases } = plan.containers.find((each) => each.container === container.name)!;
+    const EndpointConfig = { Aliases: [...aliases] };
     await container.engine.getNetwork(plan.network).connect({ Container: found.Id, EndpointConfig });
   },
 };
