@@ -170,11 +170,14 @@ def rows(cursor: Any, query: str, values: dict[str, Any] | None = None) -> list[
     return [Metric(name, value, labels) for name, labels, value in cursor.fetchall()]
 
 
+last_sequences: dict[str, list[Metric]] = {}
+
+
 def of_sequences(databases: list[str]) -> list[Metric]:
-    found = []
+    """Of a database that does not tell, what it has told last."""
     for database in databases:
         # It may be gone, be closed for everybody, have a sequence that somebody has locked, or names without an encoding.
         unknown = contextlib.suppress(psycopg2.OperationalError, psycopg2.DataError)
         with unknown, contextlib.closing(connect(database)) as server:
-            found += rows(server.cursor(), SEQUENCES)
-    return found
+            last_sequences[database] = rows(server.cursor(), SEQUENCES)
+    return [each for database in databases for each in last_sequences.get(database, [])]
