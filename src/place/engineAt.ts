@@ -1,6 +1,6 @@
 import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { existsSync, mkdirSync, rmSync, statSync } from "node:fs";
+import { mkdirSync, rmSync, statSync } from "node:fs";
 import { Agent } from "node:http";
 import { connect, type Socket } from "node:net";
 import { tmpdir, userInfo } from "node:os";
@@ -121,7 +121,13 @@ async function openTunnel(address: string, ended: () => void): Promise<string> {
   });
   const opened = async () => {
     if (failure) throw failure;
-    return existsSync(socket) || undefined;
+    // Its file is there a moment before somebody listens.
+    return new Promise<true | undefined>((resolve) => {
+      const probe = connect(socket, () => {
+        probe.destroy();
+        resolve(true);
+      }).on("error", () => resolve(undefined));
+    });
   };
   await until(opened, {
     timeout: 15_000,
