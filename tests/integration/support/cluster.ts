@@ -20,6 +20,7 @@ import { containerOf } from "../../../src/place/cluster.ts";
 import type { Container } from "../../../src/place/container.ts";
 import { Connections, withConnection } from "../../../src/place/sql.ts";
 import { projectDir } from "../../../src/toolchain/project.ts";
+import { environmentOfCopy } from "./environment.ts";
 
 /** Keys of a stack file, without the project's prefix. */
 export type StackConfig = Readonly<Record<string, unknown>>;
@@ -239,19 +240,11 @@ export class TestCluster implements AsyncDisposable {
     args: readonly string[],
     at?: { words: string; happens: (group: number) => void },
   ): Promise<CommandResult> {
-    // The copy chooses its own backend and passphrase, and takes this checkout's Pulumi.
-    const {
-      PULUMI_BACKEND_URL: _,
-      PULUMI_CONFIG_PASSPHRASE_FILE: __,
-      PULUMI_CONFIG_PASSPHRASE: ___,
-      ...env
-    } = process.env;
     const [first = "", ...rest] = [...this.before, command, ...args];
     const child = spawn(first, rest, {
       cwd: this.directory,
       env: {
-        ...env,
-        PULUMI_HOME: env.PULUMI_HOME ?? join(projectDir, ".pulumi-home"),
+        ...environmentOfCopy(),
         // All copies share what is compiled.
         NODE_COMPILE_CACHE: join(this.directory, "node_modules", ".cache", "node-compile"),
         NODE_COMPILE_CACHE_PORTABLE: "1",
