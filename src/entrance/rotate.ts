@@ -1,12 +1,15 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { appliedCluster } from "../commands/applied.ts";
+import { type Applied, appliedCluster } from "../commands/applied.ts";
 import { up } from "../commands/up.ts";
 import { run } from "../core/command.ts";
 import { editStackConfig } from "../core/read/edit.ts";
 import { loadSpecFromFile } from "../core/read/fromFile.ts";
 import { type RotationSpec, stackConfigPath } from "../core/spec.ts";
 import { UserError } from "../core/userError.ts";
+import { remediesOf } from "../health/finding.ts";
+import { verify } from "../health/verify.ts";
+import { Connections } from "../place/sql.ts";
 import { prepare } from "../toolchain/prepare.ts";
 import { replaceFile } from "../toolchain/stack.ts";
 
@@ -27,15 +30,28 @@ export async function rotate(options: RotateOptions): Promise<number> {
   const { stack } = options;
   const prepared = await prepare({ pulumi: true, docker: "answers", stack });
   const { rotation: declared } = await loadSpecFromFile(prepared.project, stack);
-  const { rotation: applied } = (await appliedCluster(prepared, stack)).spec;
-  const raised = nextRotation(options, declared, applied);
+  const applied = await appliedCluster(prepared, stack);
+  const raised = nextRotation(options, declared, applied.spec.rotation);
+  if (raised.passwords) await refuseUnproven(applied);
   const file = join(prepared.project, stackConfigPath(stack));
   replaceFile(file, editStackConfig(stack, readFileSync(file, "utf8"), "rotation", raised));
   const entries = Object.entries(raised).map(([key, number]) => `rotation.${key} is ${number} now`);
   process.stderr.write(`${stackConfigPath(stack)}: ${entries.join(", ") || "asks for this already; continuing"}\n`);
   const code = await up({ stack, yes: true, rest: [] });
   if (code === 0) process.stderr.write(whatClientsDo(options));
+  else if (options.passwords) process.stderr.write(`The new passwords may be in force already. ${onlyProven}\n`);
   return code;
+}
+
+const onlyProven = "Pulumi shows new connection strings only after an `up` without a fault.";
+
+/** The proof comes after the change: if it failed, the former passwords would be gone, and nobody would know the new ones. */
+async function refuseUnproven({ plan, secrets }: Applied): Promise<void> {
+  await using connections = new Connections();
+  const { ok, findings } = await verify(plan, secrets, connections);
+  if (ok) return;
+  const why = `${onlyProven} So nothing was changed: mend this first.`;
+  throw new UserError([why, ...remediesOf(findings.filter((each) => !each.ok))].join("\n"));
 }
 
 /** The numbers to declare. Pure. Throws a UserError if the request makes no sense. */

@@ -4,6 +4,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { until } from "../../src/place/until.ts";
 import { startCluster, type TestCluster } from "../integration/support/cluster.ts";
 import { environmentOfCopy } from "../integration/support/environment.ts";
+import { query } from "../integration/support/query.ts";
 
 /** A remedy must not need what is broken: whoever follows what `status` or `verify` prints, word for word, has a healthy cluster again. */
 
@@ -125,6 +126,20 @@ test("an application that knows only the former authority is named before it is 
   expect(await type(up!)).toContain("replication works");
   const string = await cluster.pulumi("stack", "output", "containerConnectionString", "--show-secrets");
   expect(await type(`docker exec ${name} psql '${string.trim()}' -XAtc 'select current_user'`)).toBe("app\n");
+});
+
+test("passwords stay while a fault would keep the new ones from the outputs", patience, async () => {
+  await cluster.shell("pg-1", `psql -c "alter system set work_mem = '9MB'" -c 'select pg_reload_conf()'`);
+  const { exitCode, stderr } = await cluster.try("rotate", "--passwords");
+  expect([exitCode, stderr]).toEqual([1, expect.stringContaining("So nothing was changed")]);
+  const logIn = async () => {
+    const string = await cluster.pulumi("stack", "output", "connectionString", "--show-secrets");
+    return query(string.trim(), "select current_user");
+  };
+  expect(await logIn()).toEqual([{ current_user: "app" }]);
+  await type(commandsIn(stderr)[0]!);
+  await cluster.run("rotate", "--passwords");
+  expect(await logIn()).toEqual([{ current_user: "app" }]);
 });
 
 test("on one node Patroni stands still, on another one the server", patience, async () => {
