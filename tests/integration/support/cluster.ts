@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Docker from "dockerode";
 import type { Client, QueryResultRow } from "pg";
-import { stringify } from "yaml";
+import { parse, stringify } from "yaml";
 import type { Applied } from "../../../src/commands/applied.ts";
 import type { ClusterPlan } from "../../../src/core/plan.ts";
 import { planCluster } from "../../../src/core/planCluster.ts";
@@ -83,12 +83,14 @@ export class TestCluster implements AsyncDisposable {
     return cluster;
   }
 
-  /** Edits the stack's file; undefined removes a key. `up` applies it. */
+  /** Edits the stack's file; undefined removes a key. `up` applies it. What `rotate` has written there stays. */
   configure(changes: StackConfig): void {
-    this.config = { ...this.config, ...changes };
+    const file = join(this.directory, stackConfigPath(this.name));
+    const rotation = existsSync(file) && parse(readFileSync(file, "utf8")).config?.[`${projectName}:rotation`];
+    this.config = { ...this.config, ...(rotation && { rotation }), ...changes };
     const entries = Object.entries(this.config).filter(([, value]) => value !== undefined);
     const config = Object.fromEntries(entries.map(([key, value]) => [`${projectName}:${key}`, value]));
-    writeFileSync(join(this.directory, stackConfigPath(this.name)), stringify({ config }));
+    writeFileSync(file, stringify({ config }));
   }
 
   /** What the stack's file declares. */
