@@ -8,7 +8,9 @@ import { runUp } from "../core/command.ts";
 import { type ClusterPlan, withRole } from "../core/plan.ts";
 import { UserError } from "../core/userError.ts";
 import { withoutNewLibraries } from "../databases/libraries.ts";
+import { whyNoNewPasswords } from "../entrance/newPasswords.ts";
 import { examine } from "../health/checks.ts";
+import type { Finding } from "../health/finding.ts";
 import { gather } from "../health/gather.ts";
 import { live } from "../live.ts";
 import { trySettings } from "../nodes/trySettings.ts";
@@ -75,15 +77,19 @@ export async function foresee(declared: Declared, image: string, { recorded, isP
   if (refusal) return { ...nothing, refusal };
   const before = await withPresentSettings(former);
   const changes = compare(before, declared);
-  const [refused, losses, differs] = await Promise.all([
+  const [refused, losses, faults] = await Promise.all([
     whyRefused(before, declared, changes, isPreview).then(
       (why) => why ?? (isPreview ? whyInvalid(former, declared) : undefined),
     ),
     lossesOf(before, declared, changes, image),
-    differencesOf(former),
+    faultsOf(former),
   ]);
-  const found = differs.join("; ") || former.found;
-  return { changes, ...(refused && { refusal: refused }), losses, differs, found };
+  const isMended = ({ remedy }: Finding) => remedy?.startsWith(runUp(former.plan));
+  const differs = faults.filter(isMended).map(({ node, detail }) => (node ? `${node}: ${detail}` : detail));
+  const { passwords } = former.spec.rotation;
+  const lasting = declared.spec.rotation.passwords > passwords ? faults.filter((each) => !isMended(each)) : [];
+  const why = refused || whyNoNewPasswords(lasting, passwords);
+  return { changes, ...(why && { refusal: why }), losses, differs, found: differs.join("; ") || former.found };
 }
 
 /** Of the first arbiter that has one. */
@@ -95,12 +101,9 @@ export async function recordOf({ plan }: Declared): Promise<ClusterRecord | unde
   return undefined;
 }
 
-/** What checks find at fault, and `up` mends. */
-async function differencesOf({ plan }: ClusterRecord): Promise<readonly string[]> {
+async function faultsOf({ plan }: ClusterRecord): Promise<readonly Finding[]> {
   await using connections = new Connections();
-  const found = examine(await gather(plan, connections).evidence);
-  const mended = found.filter(({ ok, remedy }) => !ok && remedy?.startsWith(runUp(plan)));
-  return mended.map(({ node, detail }) => (node ? `${node}: ${detail}` : detail));
+  return examine(await gather(plan, connections).evidence).filter(({ ok }) => !ok);
 }
 
 async function whyRefused(

@@ -7,11 +7,11 @@ import { editStackConfig } from "../core/read/edit.ts";
 import { loadSpecFromFile } from "../core/read/fromFile.ts";
 import { type RotationSpec, stackConfigPath } from "../core/spec.ts";
 import { UserError } from "../core/userError.ts";
-import { remediesOf } from "../health/finding.ts";
 import { verify } from "../health/verify.ts";
 import { Connections } from "../place/sql.ts";
 import { prepare } from "../toolchain/prepare.ts";
 import { replaceFile } from "../toolchain/stack.ts";
+import { onlyProven, whyNoNewPasswords } from "./newPasswords.ts";
 
 interface RotateOptions {
   readonly stack: string;
@@ -43,15 +43,12 @@ export async function rotate(options: RotateOptions): Promise<number> {
   return code;
 }
 
-const onlyProven = "Pulumi shows new connection strings only after an `up` without a fault.";
-
-/** The proof comes after the change: if it failed, the former passwords would be gone, and nobody would know the new ones. */
-async function refuseUnproven({ plan, secrets }: Applied): Promise<void> {
+/** Before the stack's file is edited. */
+async function refuseUnproven({ plan, spec, secrets }: Applied): Promise<void> {
   await using connections = new Connections();
-  const { ok, findings } = await verify(plan, secrets, connections);
-  if (ok) return;
-  const why = `${onlyProven} So nothing was changed: mend this first.`;
-  throw new UserError([why, ...remediesOf(findings.filter((each) => !each.ok))].join("\n"));
+  const faults = (await verify(plan, secrets, connections)).findings.filter(({ ok }) => !ok);
+  const why = whyNoNewPasswords(faults, spec.rotation.passwords);
+  if (why) throw new UserError(`${why}\nNothing was changed.`);
 }
 
 /** The numbers to declare. Pure. Throws a UserError if the request makes no sense. */

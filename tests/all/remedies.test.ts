@@ -131,7 +131,10 @@ test("an application that knows only the former authority is named before it is 
 test("passwords stay while a fault would keep the new ones from the outputs", patience, async () => {
   await cluster.shell("pg-1", `psql -c "alter system set work_mem = '9MB'" -c 'select pg_reload_conf()'`);
   const { exitCode, stderr } = await cluster.try("rotate", "--passwords");
-  expect([exitCode, stderr]).toEqual([1, expect.stringContaining("So nothing was changed")]);
+  expect([exitCode, stderr]).toEqual([1, expect.stringContaining("has to stay 1")]);
+  await cluster.pulumi("config", "set", "--path", "rotation.passwords", "2");
+  await expect(cluster.pulumi("preview")).rejects.toThrow("has to stay 1");
+  await expect(cluster.pulumi("up", "--yes", "--skip-preview")).rejects.toThrow("has to stay 1");
   const logIn = async () => {
     const string = await cluster.pulumi("stack", "output", "connectionString", "--show-secrets");
     return query(string.trim(), "select current_user");
