@@ -1,9 +1,10 @@
 import { isSpread } from "../core/addresses.ts";
 import { run } from "../core/command.ts";
-import { type ClusterPlan, docker, entranceScope, planOf, withRole } from "../core/plan.ts";
+import { type ClusterPlan, entranceScope, planOf } from "../core/plan.ts";
 import { ago } from "../core/units.ts";
-import { anyOf, type Door, judgeLife, knockAtEach } from "../entrance/clients.ts";
+import { anyOf, judgeLife, knockAtEach } from "../entrance/clients.ts";
 import { entrancesText } from "../entrance/connectionString.ts";
+import { shutDoors } from "../entrance/shutDoors.ts";
 import { commitsWaitFor, unreachableLeader } from "../nodes/checkCluster.ts";
 import { addressRemedy, findLostAddress } from "../place/network.ts";
 import type { Connections } from "../place/sql.ts";
@@ -63,7 +64,11 @@ export async function readStatus(
   // What is not there at all has no other faults.
   const findings = isAbsent(evidence)
     ? []
-    : [...(await addressFault(evidence)), ...examine(evidence), ...(life ? [life, ...shutDoors(evidence, doors)] : [])];
+    : [
+        ...(await addressFault(evidence)),
+        ...examine(evidence),
+        ...(life ? [life, ...shutDoors(evidence, "proxy", plan.port, doors)] : []),
+      ];
   const faults = findings.filter(({ ok, remedy }) => !ok || remedy !== undefined);
   const health = down.length > 0 ? "down" : faults.some(({ ok }) => !ok) ? "degraded" : "healthy";
   const members = Object.keys(evidence.containers).map((name) => {
@@ -96,20 +101,6 @@ function reasonsDown(evidence: Evidence, isOpen: boolean): string[] {
   if (!server) return isOpen ? [] : ["no node accepts writes"];
   const { awaited, there, wait } = commitsWaitFor(server);
   return wait ? [`commits wait on ${primary}: ${there} of ${awaited} standbys are there`] : [];
-}
-
-/** Hosts that let no client in, though others do. Of a proxy that does not run, that is said elsewhere. */
-export function shutDoors(
-  { plan, containers }: Pick<Evidence, "plan" | "containers">,
-  doors: readonly Door[],
-): Finding[] {
-  return plan.hosts.flatMap(({ name: host, address }, index) => {
-    const door = doors[index]!;
-    const proxy = withRole(plan, "proxy").find((each) => each.host === host)?.name;
-    if (!("noAnswer" in door) || !proxy || containers[proxy]?.state !== "running") return [];
-    const remedy = `a firewall may be between the hosts; which nodes it reaches: ${docker(plan, "logs --tail 50", proxy)}`;
-    return [fail("clients", `no client gets in at ${address}:${plan.port}: ${door.noAnswer}`, remedy, proxy)];
-  });
 }
 
 async function addressFault({ plan, containers }: Evidence): Promise<Finding[]> {

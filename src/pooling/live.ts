@@ -1,8 +1,7 @@
 import type { Client } from "pg";
 import { isEntrance } from "../core/plan.ts";
-import { knock, type Life } from "../entrance/clients.ts";
+import { type Door, knockAtEach } from "../entrance/clients.ts";
 import { inOne, letConnect, mendRoles } from "../entrance/roles.ts";
-import type { NoAnswer } from "../health/evidence.ts";
 import type { Live, Mend } from "../health/live.ts";
 import { lookup } from "./pgbouncer.ts";
 import { judgePool, poolProof } from "./proof.ts";
@@ -45,13 +44,13 @@ async function ensureLookup(client: Client, mend: Mend): Promise<void> {
 
 declare module "../health/evidence.ts" {
   interface Evidence {
-    /** Its certificate, if it lets clients come as far as that. */
-    readonly pool?: Life | NoAnswer;
+    /** At each host: its certificate, if it lets clients come as far as that. */
+    readonly pool?: readonly Door[];
   }
 }
 
 export const pooling: Live = {
-  look: async (plan) => (plan.pooling ? { pool: await knock(plan, plan.pooling.port) } : {}),
+  look: async (plan) => (plan.pooling ? { pool: await knockAtEach(plan, plan.pooling.port) } : {}),
   examine: (evidence) => (evidence.pool ? judgePool(evidence, evidence.pool) : []),
   proof: poolProof as Live["proof"] & {},
   async settle({ plan, scope, ask }, mend) {

@@ -1,17 +1,19 @@
 import { run } from "../core/command.ts";
 import { type ContainerPlan, docker, entranceScope, withRole } from "../core/plan.ts";
 import {
+  anyOf,
   clientOf,
+  type Door,
   intrude,
   judgeLife,
-  type Life,
   type Login,
   login,
   openEntrance,
   type Refusal,
 } from "../entrance/clients.ts";
 import { entrancesText } from "../entrance/connectionString.ts";
-import { type Evidence, type NoAnswer, writableNodes } from "../health/evidence.ts";
+import { shutDoors } from "../entrance/shutDoors.ts";
+import { type Evidence, writableNodes } from "../health/evidence.ts";
 import { type Finding, fail, type Proof, pass } from "../health/finding.ts";
 
 interface Pool {
@@ -45,15 +47,16 @@ export const poolProof: Proof<Pool | undefined> = {
     if (found === undefined) return [];
     const { owner, intruders } = found;
     // That nobody gets in has been said.
-    if (evidence.pool && "noAnswer" in evidence.pool) return [];
-    if ("noAnswer" in owner) return judgePool(evidence, owner);
+    if (evidence.pool && "noAnswer" in anyOf(evidence.pool)) return [];
+    if ("noAnswer" in owner) return judgePool(evidence, [owner]);
     const remedy = `${run("up")} --stack ${evidence.plan.stack}`;
     return intruders.map((what) => fail("pool", `through the pool, ${what}`, remedy));
   },
 };
 
-/** `found`: its certificate, if it lets clients log in. Without a primary, it has them wait. */
-export function judgePool(evidence: Evidence, found: Life | NoAnswer): Finding[] {
+/** Without a primary, it has clients wait. */
+export function judgePool(evidence: Evidence, doors: readonly Door[]): Finding[] {
+  const found = anyOf(doors);
   const { plan, containers, at } = evidence;
   const scope = entranceScope(plan);
   const pools = withRole(plan, "pool").filter(({ name }) => containers[name]?.state === "running");
@@ -64,8 +67,9 @@ export function judgePool(evidence: Evidence, found: Life | NoAnswer): Finding[]
     const remedy = `see what else was found, and look again; if it stays: ${docker(plan, "restart", pools[0]!.name)}`;
     return [fail("pool", `no client gets in at ${address}: ${found.noAnswer}`, remedy)];
   }
+  const shut = shutDoors(evidence, "pool", plan.pooling!.port, doors);
   return [
-    pass("pool", `clients get in at ${address}`),
+    ...(shut.length > 0 ? shut : [pass("pool", `clients get in at ${address}`)]),
     judgeLife(plan, "the pool's certificate", found, at),
     ...examineAge(evidence, pools),
   ];

@@ -74,6 +74,17 @@ describe.runIf(canHaveHosts)("several hosts", () => {
     }
   });
 
+  test("one host's pool stands still: it is named, though the others let clients in", async () => {
+    await cluster.shell("pool-b", "pkill -STOP -x pgbouncer");
+    try {
+      const { health, faults } = await stateOf();
+      expect(health).toBe("degraded");
+      expect(faults).toContainEqual(expect.objectContaining({ check: "clients", node: "pool-b" }));
+    } finally {
+      await cluster.shell("pool-b", "pkill -CONT -x pgbouncer");
+    }
+  });
+
   /**
    * Whether one that has lost its lead meanwhile is asked to renew the leader's lease, and refuses, is chance: what Patroni makes of that
    * is tried in succession.test.ts.

@@ -1,0 +1,23 @@
+import { docker, withRole } from "../core/plan.ts";
+import type { Evidence } from "../health/evidence.ts";
+import { type Finding, fail } from "../health/finding.ts";
+import type { Door } from "./clients.ts";
+
+/**
+ * Hosts that let no client in at a port, though others do. `role`: of the containers that listen there; of one that does not run, that is
+ * said elsewhere.
+ */
+export function shutDoors(
+  { plan, containers }: Pick<Evidence, "plan" | "containers">,
+  role: string,
+  port: number,
+  doors: readonly Door[],
+): Finding[] {
+  return plan.hosts.flatMap(({ name: host, address }, index) => {
+    const door = doors[index]!;
+    const name = withRole(plan, role).find((each) => each.host === host)?.name;
+    if (!("noAnswer" in door) || !name || containers[name]?.state !== "running") return [];
+    const remedy = `a firewall may be between the hosts; what it reaches: ${docker(plan, "logs --tail 50", name)}`;
+    return [fail("clients", `no client gets in at ${address}:${port}: ${door.noAnswer}`, remedy, name)];
+  });
+}
