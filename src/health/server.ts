@@ -87,6 +87,7 @@ export interface Slot {
   readonly name: string;
   /** Of a logical one: whether PostgreSQL copied it from the primary, and keeps it up to date; null for physical ones. */
   readonly copied: boolean | null;
+  /** `lost` also for an invalid one from which a standby still streams, which PostgreSQL calls `unreserved`. */
   readonly status: string | null;
   readonly active: boolean;
   /** WAL that it holds back, and how much more it may; null without a limit. */
@@ -118,7 +119,8 @@ select json_build_object(
         greatest(0, flushed - flush_lsn) as "flushLag", greatest(0, flushed - replay_lsn) as "replayLag"
       from pg_stat_replication left join pg_stat_ssl using (pid) left join pg_replication_slots on active_pid = pid
       where application_name <> 'pg_basebackup' and slot_type is distinct from 'logical' order by 1`)},
-  'slots', ${rows(`select slot_name as name, wal_status as status, active, case slot_type when 'logical' then synced end as copied, flushed - restart_lsn as kept, safe_wal_size as left
+  'slots', ${rows(`select slot_name as name, case when invalidation_reason is null then wal_status else 'lost' end as status,
+        active, case slot_type when 'logical' then synced end as copied, flushed - restart_lsn as kept, safe_wal_size as left
       from pg_replication_slots where not temporary`)},
   'settings', (select json_object_agg(name, setting) from pg_settings
     where name in ('synchronous_standby_names', 'synchronous_commit', 'data_checksums')),

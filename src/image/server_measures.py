@@ -65,7 +65,7 @@ union all select 'replay_lag_seconds', '{}', case when flushed <= replayed then 
     else extract(epoch from now() - pg_last_xact_replay_timestamp()) end from here where standby
 union all select 'slot_kept_bytes', json_build_object('slot', slot_name), greatest(0, flushed - restart_lsn)
   from here, pg_replication_slots where not temporary and not standby
-union all select 'slot_kept_ratio', json_build_object('slot', slot_name), case when wal_status = 'lost' then 1
+union all select 'slot_kept_ratio', json_build_object('slot', slot_name), case when invalidation_reason is not null then 1
     else greatest(0, flushed - restart_lsn) / greatest(1, flushed - restart_lsn + safe_wal_size) end
   from here, pg_replication_slots where not temporary and not standby and slot_name <> '_archive'
 union all select 'archive_waiting_seconds', '{}', coalesce(extract(epoch from now() - min(modification)), 0)

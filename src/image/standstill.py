@@ -26,6 +26,7 @@ logger = logging.getLogger(__name__)
 def apply(patroni: Any) -> None:
     expect(patroni.ha, "reinitialize")
     keep_slots_of_absent(patroni.dcs)
+    renew_lost_slots(patroni.postgresql)
     wrap(patroni.ha, "follow", LeftBehind(patroni).follow)
     threading.Thread(target=Hanging(patroni).watch, daemon=True).start()
 
@@ -58,6 +59,37 @@ def keep_slots_of_absent(dcs: Any) -> None:
 
     expect(dcs, "_last_retain_slots")
     wrap(dcs, "_build_retain_slots", remember_and_build)
+
+
+LOST = """select slot_name from pg_replication_slots
+    where not pg_is_in_recovery() and slot_type = 'physical' and invalidation_reason is not null and slot_name = any(%s)"""
+# At once, since the standby connects again in a moment. A sender that does not end is left to the next look.
+RENEW = """do $$ declare slot name := %s; begin
+    for _ in 1..40 loop
+        exit when (select pg_terminate_backend(active_pid) from pg_replication_slots where slot_name = slot) is null;
+        perform pg_sleep(0.005);
+    end loop;
+    perform pg_drop_replication_slot(slot);
+    perform pg_create_physical_replication_slot(slot, true);
+end $$"""
+
+
+def renew_lost_slots(server: Any) -> None:
+    """A standby may have all WAL though its slot was lost, as when it caught up just in time. That slot keeps nothing ever again, and
+    subscribers and consumers of changes wait for it for ever. One whose node is away stays lost: a new one would only keep more WAL."""
+
+    def renew_and_sync(sync: Callable[[Any, Any], Any], cluster: Any, tags: Any) -> Any:
+        if server.role == "primary" and server.state == "running":
+            running = [each.name.replace("-", "_") for each in cluster.members if each.state == "running"]
+            try:
+                for (slot,) in server.slots_handler._query(LOST, running):
+                    server.slots_handler._query(RENEW, slot)
+                    logger.warning("slot %s was lost, and is made anew", slot)
+            except Exception as error:  # a leader that stumbles here would step down
+                logger.warning("lost slots: %s", error)
+        return sync(cluster, tags)
+
+    wrap(server.slots_handler, "sync_replication_slots", renew_and_sync)
 
 
 # No row while it still has WAL of its own to replay.

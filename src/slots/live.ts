@@ -40,7 +40,7 @@ export function examineSlots(evidence: Evidence, scope: ScopePlan): Finding[] {
     const node = scope.nodes.find((each) => slotOf(each) === name);
     const who = node === undefined ? `slot ${name}` : "its slot";
     if (status === "lost") {
-      // A node that runs clones itself anew.
+      // A node that runs gets a new one, and clones itself anew if it has to.
       const again = node ? runUp(evidence.plan) : beginAnew(evidence, name, primary!);
       return fail("slot", `${who} is lost: it missed more than max_slot_wal_keep_size`, again, node);
     }
@@ -99,7 +99,9 @@ function examineDeclared(evidence: Evidence, scope: ScopePlan, primary: string |
     }
     const lacking = scope.nodes.filter((node) => {
       const server = serverOf(evidence, node);
-      return server?.standby && !server.slots.some((slot) => slot.name === name && slot.copied);
+      return (
+        server?.standby && !server.slots.some((slot) => slot.name === name && slot.copied && slot.status !== "lost")
+      );
     });
     if (lacking.length === 0) return [];
     const what = `no copy of slot ${name} yet: if this node led, its reader would miss changes`;

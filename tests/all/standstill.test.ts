@@ -42,6 +42,28 @@ test("a standby that has missed too much is cloned, and its slot keeps WAL again
   expect(await has(primary, `${slotOf(first)} and active and invalidation_reason is null`)).toBe(true);
 });
 
+test("a standby that has all WAL though its slot is lost gets a new one, without a clone", async () => {
+  const wal = "/var/lib/postgresql/data/pg_wal";
+  const clone = () => cluster.shell(first, "stat -c %Y /var/lib/postgresql/data/PG_VERSION");
+  const before = await clone();
+  await cluster.shell(primary, `mkdir ${wal}/kept`);
+  await handle(first).stop();
+  await soon("its slot is lost", async () => {
+    const [last] = await cluster.sql(primary, "select pg_walfile_name(pg_current_wal_insert_lsn()) as name");
+    await commit(primary);
+    await cluster.shell(primary, `cp ${wal}/${last!.name} ${wal}/kept`);
+    await cluster.sql(primary, "checkpoint");
+    return has(primary, `${slotOf(first)} and wal_status = 'lost'`);
+  });
+  // As if it had been on its way already.
+  await handle(first).putArchive(await handle(primary).getArchive({ path: `${wal}/kept/.` }), { path: wal });
+  await cluster.shell(primary, `rm -r ${wal}/kept`);
+  await handle(first).start();
+  await soon("its slot is valid", () => has(primary, `${slotOf(first)} and active and invalidation_reason is null`));
+  await cluster.up();
+  expect(await clone()).toBe(before);
+});
+
 test("a primary that is back before anybody has missed it keeps the slots of those who are away", async () => {
   await Promise.all([first, second].map((node) => handle(node).stop()));
   await soon(

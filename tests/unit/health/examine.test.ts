@@ -219,6 +219,7 @@ test("a declared slot is missed on the primary, and its copies on standbys are",
     evidenceOf(plan, {
       "pg-1": { slots: [{ ...slot, copied: false }] },
       "pg-2": { slots: [{ ...slot, active: false, copied: true }] },
+      "pg-3": { slots: [{ ...slot, active: false, copied: true, status: "lost" }] },
     }),
   );
   expect(found.filter(({ detail }) => detail.startsWith("no copy of slot cdc")).map(({ node }) => node)).toEqual([
