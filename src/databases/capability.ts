@@ -193,6 +193,7 @@ export function namedEdits(key: keyof typeof kinds, old: Declared, now: Declared
     if (former === undefined || former.remove) return change("inPlace", [`${kind} ${each.name}`]);
     const keys = Object.keys({ ...former, ...each }) as (keyof Named)[];
     const edits = keys.flatMap((name) => difference(`${name} of ${kind} ${each.name}`, former[name], each[name]));
+    if (key === "slots") return change("inPlace", edits, [], anotherSlot);
     const taken = key === "roles" ? takenFrom(former as RoleSpec, each as RoleSpec) : [];
     if (taken.length === 0) return change("inPlace", edits);
     return shutsOut(change("inPlace", edits, [], `${each.name} can't ${taken.join(", or ")} any more`));
@@ -200,6 +201,9 @@ export function namedEdits(key: keyof typeof kinds, old: Declared, now: Declared
   const kept = left.map(({ name }) => `\`${key}\` says nothing of ${name} any more: it stays as it is`);
   return [...edits, ...change("inPlace", kept)];
 }
+
+const anotherSlot =
+  "`up` fails as long as the former slot is there: declare it with `remove: true` first. Its reader then begins anew";
 
 /** What a role may do no more. */
 function takenFrom(former: RoleSpec, role: RoleSpec): string[] {

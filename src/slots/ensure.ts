@@ -35,10 +35,13 @@ export async function ensureSlots({ plan, scope, container, connections, ask }: 
           moveOn(slot, container, connections),
         );
       });
-    } else {
-      refuseOther(slot, present);
-      const what = `slot ${slot.name}: copied to standbys from now on`;
-      if (!present.failover) await mend(what, () => copyToStandbys(slot, container, connections));
+    } else if (present.plugin !== slot.plugin || present.database !== slot.database) {
+      const what = `slot ${slot.name} with the plugin ${slot.plugin}, in database ${slot.database}`;
+      await mend(what, async () => refuseOther(present));
+    } else if (!present.failover) {
+      await mend(`slot ${slot.name}: copied to standbys from now on`, () =>
+        copyToStandbys(slot, container, connections),
+      );
     }
   }
 }
@@ -102,10 +105,9 @@ async function moveOn({ name, database }: SlotSpec, leader: Container, connectio
 
 const objectInUse = "55006";
 
-function refuseOther({ name, plugin, database }: SlotSpec, present: Found): void {
-  if (present.plugin === plugin && present.database === database) return;
+function refuseOther({ name, plugin, database }: Found): never {
   throw new UserError(
-    `Slot ${name} has the plugin ${present.plugin}, in database ${present.database}. For another one, its reader begins anew: declare it with \`remove: true\` first.`,
+    `Slot ${name} has the plugin ${plugin}, in database ${database}. For another one, its reader begins anew: declare it with \`remove: true\` first.`,
   );
 }
 

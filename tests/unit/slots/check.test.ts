@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { compare } from "../../../src/core/changes/compare.ts";
 import { planCluster } from "../../../src/core/planCluster.ts";
 import { parseStackFile } from "../../../src/core/read/fromFile.ts";
 import { validateSpec } from "../../../src/core/read/validate.ts";
@@ -28,4 +29,15 @@ test("what to do about a consumer's slot depends on whether it still lives, and 
   expect(remedyOf({ ...slot, active: false, status: "lost" })).toMatch(/begin anew/);
   expect(remedyOf({ ...slot, active: false, status: "lost" })).toContain(`${drop}; npm run up -- --stack unit`);
   expect(remedyOf({ name: "subscriber_pg_2", active: false, status: "lost" })).toMatch(/^`npm run up/);
+});
+
+test("a preview says that a slot can't get another database or plugin", () => {
+  const declared = (text: string) => {
+    const spec = validateSpec(parseStackFile("unit", text));
+    return { spec, plan: planCluster(spec) };
+  };
+  for (const edit of ["database: app", "database: shop, plugin: test_decoding"]) {
+    const { list } = compare(declared(file), declared(file.replace("database: shop", edit)));
+    expect(list).toMatchObject([{ danger: expect.stringContaining("`remove: true` first") }]);
+  }
 });
