@@ -14,7 +14,7 @@ export interface ClusterArgs {
     readonly resources?: {
       /** Memory of each node's container. A query for which it is too little ends with `out of memory`, alone. Allowed: 64MB or more, in whole megabytes: 512MB, 2GB (units kB, MB, GB, TB). Default: `1GB`. */
       readonly memory?: string;
-      /** Shared memory for parallel queries. Allowed: 16MB or more, in whole megabytes: 512MB, 2GB (units kB, MB, GB, TB). Default: `256MB`. */
+      /** Shared memory for parallel queries, as a part of `memory`. Without enough, they say `could not resize shared memory segment`. An HNSW index takes all of `maintenance_work_mem` there. Allowed: 16MB or more, in whole megabytes: 512MB, 2GB (units kB, MB, GB, TB). Default: `256MB`. */
       readonly shmSize?: string;
       /** Cores that each node's container may use. Allowed: a number of cores, 0.01 or more: 1.5. Default: all. */
       readonly cpus?: number;
@@ -64,7 +64,7 @@ export interface ClusterArgs {
   readonly resources?: {
     /** Memory of each node's container. A query for which it is too little ends with `out of memory`, alone. Allowed: 64MB or more, in whole megabytes: 512MB, 2GB (units kB, MB, GB, TB). Default: `1GB`. */
     readonly memory?: string;
-    /** Shared memory for parallel queries. Allowed: 16MB or more, in whole megabytes: 512MB, 2GB (units kB, MB, GB, TB). Default: `256MB`. */
+    /** Shared memory for parallel queries, as a part of `memory`. Without enough, they say `could not resize shared memory segment`. An HNSW index takes all of `maintenance_work_mem` there. Allowed: 16MB or more, in whole megabytes: 512MB, 2GB (units kB, MB, GB, TB). Default: `256MB`. */
     readonly shmSize?: string;
     /** Cores that each node's container may use. Allowed: a number of cores, 0.01 or more: 1.5. Default: all. */
     readonly cpus?: number;

@@ -6,7 +6,7 @@ import { examineAccess } from "../entrance/clients.ts";
 import { declaredSettings, type Evidence, membersOf, parseOnce, reloadOf, scopeOf } from "../health/evidence.ts";
 import { type Finding, fail, note, pass } from "../health/finding.ts";
 import type { Server } from "../health/server.ts";
-import { lackOfMemory, remedyOfMemory } from "./memory.ts";
+import { excessOfShm, lackOfMemory, remedyOfMemory, remedyOfShm } from "./memory.ts";
 import { type Member, pendingChanges } from "./patroni.ts";
 
 export function examineServer(evidence: Evidence, node: string, server: Server): Finding[] {
@@ -47,10 +47,12 @@ function examineParameters(evidence: Evidence, node: string, server: Server): Fi
     const what = `${name} is ${running[name.toLowerCase()] ?? "not set"}, not ${value}`;
     found(what, name.toLowerCase() in server.startedWith ? restart : reload);
   }
-  const { memory } = plan.nodes.find(({ name }) => name === node)!.resources;
-  const lack = lackOfMemory(memory, wanted.shared_buffers?.toString());
+  const { resources } = plan.nodes.find(({ name }) => name === node)!;
+  const lack = lackOfMemory(resources.memory, wanted.shared_buffers?.toString());
   // A small node with PostgreSQL's own value does well for as long as its data is small.
   if (lack) findings.push((wanted.shared_buffers ? fail : note)("parameters", lack, remedyOfMemory, node));
+  const excess = excessOfShm(resources, wanted.shared_buffers?.toString());
+  if (excess) findings.push(note("parameters", excess, remedyOfShm, node));
   if (waiting.length > 0) found(`a restart is needed for ${waiting.join(", ")}`, up);
   if (server.errors.length > 0) found(server.errors.join("; "), up);
   if (server.altered.length > 0) {

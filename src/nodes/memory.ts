@@ -1,6 +1,7 @@
 import { findParameter } from "../core/postgres/versions.ts";
+import { keys } from "../core/read/keys.ts";
 import { formatNumber, parseNumber } from "../core/read/parameters.ts";
-import type { ClusterSpec } from "../core/spec.ts";
+import type { ClusterSpec, ResourcesSpec } from "../core/spec.ts";
 
 const megabyte = 2 ** 20;
 
@@ -22,19 +23,41 @@ export function lackOfMemory(memory: number, buffers = findParameter({}, "shared
 
 export const remedyOfMemory = "raise `resources.memory`, or lower `shared_buffers`";
 
+const usualShmSize = parseNumber(keys.resources.keys.shmSize.default, "B")!;
+
+/**
+ * Why one statement can end a node that has more than the usual `shmSize`; undefined if it can't. That counts as its memory, no bound of a
+ * process holds for it, and a parallel build of a vector index takes all of `maintenance_work_mem` there at once.
+ */
+export function excessOfShm(
+  { memory, shmSize }: ResourcesSpec,
+  buffers = findParameter({}, "shared_buffers")!.boot,
+): string | undefined {
+  const least = shmSize + parseNumber(buffers, "8kB")! * 8192 + besideBuffers;
+  if (shmSize <= usualShmSize || memory >= least) return undefined;
+  const [has, needs, its] = [memory, Math.ceil(least / megabyte) * megabyte, shmSize].map((each) =>
+    formatNumber(each, "B"),
+  );
+  return `shmSize of ${its} needs ${needs} of memory or more, and it has ${has}: the node is killed by a statement that uses it`;
+}
+
+export const remedyOfShm = "raise `resources.memory`, or lower `resources.shmSize`";
+
 type Sized = Pick<ClusterSpec, "nodes" | "parameters">;
 
 /** Why an edit would leave a node too little memory, also for a while; undefined if it does not, or changes nothing about that. */
 export function whyTooLittleMemory(former: Sized, declared: Sized): string | undefined {
   const sizesOf = ({ nodes, parameters }: Sized) =>
-    nodes.map(({ name, resources: { memory }, parameters: own }) => {
-      return { name, memory, buffers: own.shared_buffers ?? parameters.shared_buffers };
+    nodes.map(({ name, resources: { memory, shmSize }, parameters: own }) => {
+      return { name, memory, shmSize, buffers: own.shared_buffers ?? parameters.shared_buffers };
     });
-  for (const { name, memory, buffers } of sizesOf(declared)) {
+  for (const { name, memory, shmSize, buffers } of sizesOf(declared)) {
     const before = sizesOf(former).find((each) => each.name === name);
-    if (before?.memory === memory && before.buffers === buffers) continue;
-    const lack = lackOfMemory(memory, buffers);
+    const asBefore = before?.memory === memory && before.buffers === buffers;
+    const lack = !asBefore && lackOfMemory(memory, buffers);
     if (lack) return `${name}: ${lack}. What to do: ${remedyOfMemory}.`;
+    const excess = !(asBefore && shmSize <= before.shmSize) && excessOfShm({ memory, shmSize }, buffers);
+    if (excess) return `${name}: ${excess}. What to do: ${remedyOfShm}.`;
     // Docker takes the memory from all nodes at once, and before any server restarts.
     const meanwhile = before && memory < before.memory && lackOfMemory(memory, before.buffers);
     if (meanwhile) {

@@ -87,7 +87,11 @@ const resources = {
     schema: limit(64),
     default: "1GB",
   },
-  shmSize: { text: "Shared memory for parallel queries.", schema: limit(16), default: "256MB" },
+  shmSize: {
+    text: "Shared memory for parallel queries, as a part of `memory`. Without enough, they say `could not resize shared memory segment`. An HNSW index takes all of `maintenance_work_mem` there.",
+    schema: limit(16),
+    default: "256MB",
+  },
   cpus: {
     text: "Cores that each node's container may use.",
     schema: v.pipe(

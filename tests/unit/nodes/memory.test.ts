@@ -43,3 +43,14 @@ test("a cluster that has too little already can be edited, and mended either way
     expect(whyTooLittleMemory(former, next)).toBeUndefined();
   }
 });
+
+test("more shared memory for queries must fit beside the buffers", () => {
+  const withShm = (shmSize: string, memory = "1GB") => sized("1GB", "128MB", { resources: { memory, shmSize } });
+  const former = withShm("256MB");
+  expect(whyTooLittleMemory(former, withShm("768MB"))).toBeUndefined();
+  expect(whyTooLittleMemory(former, withShm("769MB"))).toMatch(/^pg-2: shmSize of 769MB needs 1025MB/);
+  expect(whyTooLittleMemory(withShm("1GB", "2GB"), withShm("1GB"))).toMatch(/^pg-2: shmSize of 1GB/);
+  // Neither a small node with the usual size, nor one that has too much already.
+  expect(whyTooLittleMemory(former, withShm("256MB", "256MB"))).toBeUndefined();
+  expect(whyTooLittleMemory(withShm("1GB"), withShm("1GB"))).toBeUndefined();
+});
