@@ -14,13 +14,13 @@ import { makeRoles } from "./roles.ts";
  * declared, and what somebody has granted.
  */
 export async function ensureDatabases(leader: Leader, mend: Mend): Promise<void> {
-  const { plan, container, isEntrance, passwords, ask } = leader;
+  const { plan, isEntrance, passwords, ask } = leader;
   // In mode logical, subscribers need the extensions of the tables that they get, and nothing else.
   const databases = plan.databases.filter(({ name }) => isEntrance || name === plan.database);
   const roles = isEntrance ? plan.roles : [];
   const others = databases.filter(({ name }) => name !== plan.database);
   await ask(async (client) => {
-    await removeUndesired(client, container.typed("exec"), others, roles, mend);
+    await removeUndesired(client, leader, others, roles, mend);
     await makeDatabases(client, others, passwords, mend);
     await makeRoles(client, roles, passwords, mend);
   });
@@ -39,7 +39,7 @@ const namesOf = (all: readonly { readonly name: string }[]): readonly string[] =
 
 async function removeUndesired(
   client: Client,
-  exec: string,
+  leader: Leader,
   databases: readonly DatabaseSpec[],
   roles: readonly RoleSpec[],
   mend: Mend,
@@ -53,13 +53,19 @@ async function removeUndesired(
       await client.query(`drop database ${pg.escapeIdentifier(name)} with (force)`);
     });
   }
-  const owners = await client.query("select rolname as name from pg_roles where rolname = any($1)", [
+  const owners = await client.query("select oid, rolname as name from pg_roles where rolname = any($1)", [
     [...undesired, ...namesOf(roles.filter(({ remove }) => remove))],
   ]);
-  for (const { name } of owners.rows) await mend(`role ${name} removed`, () => dropRole(client, exec, name));
+  for (const { oid, name } of owners.rows) {
+    await mend(`role ${name} removed`, async () => {
+      await dropRole(client, leader, name);
+      // PostgreSQL would let them go on.
+      await client.query("select pg_terminate_backend(pid) from pg_stat_activity where usesysid = $1", [oid]);
+    });
+  }
 }
 
-async function dropRole(client: Client, exec: string, name: string): Promise<void> {
+async function dropRole(client: Client, { container, ask }: Leader, name: string): Promise<void> {
   const role = pg.escapeIdentifier(name);
   try {
     // That it may connect, `up` may have granted. One transaction, so that it still may if it has to stay.
@@ -78,10 +84,16 @@ async function dropRole(client: Client, exec: string, name: string): Promise<voi
        where refclassid = 'pg_authid'::regclass and refobjid = (select oid from pg_roles where rolname = $1)`,
       [name],
     );
-    const handOver = rows.map(({ database, owner }) => {
-      const statements = [`reassign owned by ${role} to ${pg.escapeIdentifier(owner)}`, `drop owned by ${role}`];
-      return `\n  ${psqlCommand(exec, database, statements)}`;
-    });
+    const handOver: string[] = [];
+    for (const { database, owner } of rows) {
+      const passed = await ask((there) => there.query<{ revoke: string }>(passedOn, [role]), database);
+      const statements = [
+        ...passed.rows.map(({ revoke }) => revoke),
+        `reassign owned by ${role} to ${pg.escapeIdentifier(owner)}`,
+        `drop owned by ${role}`,
+      ];
+      handOver.push(`\n  ${psqlCommand(container.typed("exec"), database, statements)}`);
+    }
     throw new UserError(
       `Role ${name} can't be removed: ${detail ?? message}\nTo hand over what it owns, and take its rights:${handOver.join("")}`,
     );
@@ -89,6 +101,18 @@ async function dropRole(client: Client, exec: string, name: string): Promise<voi
 }
 
 const dependentObjects = "2BP01";
+
+/** Rights that role $1 has from another than the owner: `drop owned` leaves them, since only who gave them can take them. */
+const passedOn = `select distinct format('set role %s; revoke all%s on %s %s from %s cascade; reset role',
+      grantor::regrole, ' (' || quote_ident(attname) || ')', kind, (pg_identify_object(class, oid, 0)).identity, grantee::regrole) as revoke
+  from (select 'table', tableoid, oid, null::name, relowner, relacl from pg_class
+        union all select 'table', c.tableoid, c.oid, attname, relowner, attacl from pg_attribute join pg_class c on c.oid = attrelid where not attisdropped
+        union all select 'schema', tableoid, oid, null, nspowner, nspacl from pg_namespace
+        union all select 'routine', tableoid, oid, null, proowner, proacl from pg_proc
+        union all select 'type', tableoid, oid, null, typowner, typacl from pg_type
+        union all select 'database', tableoid, oid, null, datdba, datacl from pg_database where datname = current_database()
+       ) things (kind, class, oid, attname, owner, acl), aclexplode(acl)
+  where grantee = $1::text::regrole and grantor not in (owner, grantee)`;
 
 async function makeDatabases(
   client: Client,

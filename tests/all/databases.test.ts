@@ -82,6 +82,10 @@ test("declared databases, extensions and roles are there, and go only when that 
 
   // He has made something that would go with him.
   await cluster.sql("pg-1", "create table public.notes (); alter table public.notes owner to analyst", "app");
+  // And has rights from somebody who is not the owner.
+  const passedOn = `create role third; grant select, update on items to third with grant option;
+    set role third; grant select, update (note) on items to analyst; reset role`;
+  await cluster.sql("pg-1", passedOn, "app");
   cluster.configure({ databases: undefined, roles: [{ name: "analyst", remove: true }] });
   const { exitCode, stderr, stdout: said } = await cluster.try("up", "--yes");
   expect(exitCode).not.toBe(0);
