@@ -72,8 +72,10 @@ export async function restoreRows(tools: Toolbox, target: Target, source: Source
     ${quietly} /tmp/mappings &&
     ${restore} -d service=target --section=data --section=post-data -j ${work.jobs} -L /tmp/first "$2" && ${restore} -d service=target -L /tmp/last "$2"`;
   await watching(measure, work.update, () => tools.run(script, owner, "/tmp/dump")).catch((error) => {
-    if (!(error instanceof UserError && /could not create unique index/.test(error.message))) throw error;
-    throw new UserError(`${error.message}\n${damagedIndex}`);
+    if (!(error instanceof UserError)) throw error;
+    if (/could not create unique index/.test(error.message)) throw new UserError(`${error.message}\n${damagedIndex}`);
+    if (/violates foreign key constraint/.test(error.message)) throw new UserError(`${error.message}\n${orphans}`);
+    throw error;
   });
   await restoreConfigured(tools, target);
   await tools.write("/tmp/rights", await rightsOf(tools, target, "/tmp/dump"));
@@ -84,6 +86,15 @@ export async function restoreRows(tools: Toolbox, target: Target, source: Source
 const damagedIndex =
   "The source has the same index, and these rows all the same: so that index is damaged, as it can be after an upgrade of the operating system. It also hides them from queries. This finds all: `set enable_indexscan = off; set enable_bitmapscan = off; select COLUMNS from TABLE group by COLUMNS having count(*) > 1`. Remove such rows there, in that session, until `reindex database` finds none, and import again.";
 
+const orphans =
+  "The source has the same foreign key, and rows that refer to nothing all the same, as after a delete with triggers off. Other keys may have such rows, too. Remove them there; or keep them: drop the key there, and add it again as above, with `not valid` at its end. Then import again.";
+
+/** Neither vacuumdb nor, later, autovacuum looks at them as a whole. One with a foreign partition would ask another server. */
+const partitioned = `select format('analyze %s', oid::regclass) from pg_class c where relkind = 'p' and not relispartition
+  and not exists (select from pg_partition_tree(c.oid) join pg_foreign_table on ftrelid = relid) \\gexec`;
+
 /** Without statistics, the first queries would be slow. */
-export const analyze = (tools: Toolbox, jobs: number): Promise<string> =>
-  tools.run(`rm -rf /tmp/dump; vacuumdb -d service=target --analyze-only -j ${jobs} -q`);
+export async function analyze(tools: Toolbox, jobs: number): Promise<void> {
+  await tools.run(`rm -rf /tmp/dump; vacuumdb -d service=target --analyze-only -j ${jobs} -q`);
+  await tools.text("target", partitioned);
+}

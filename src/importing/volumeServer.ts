@@ -57,24 +57,26 @@ export async function serveVolume(
   // It shuts down when this connection ends, also if this process is killed.
   const lifeline = await handle.attach({ stream: true, stdin: true, hijack: true });
   lifeline.on("error", () => {});
-  await handle.start();
   const container = new Container(name);
+  // PostgreSQL asks for its user's name, which an image has only for its own.
+  await container.putFiles("/etc", [{ path: "passwd", text: `postgres:x:${owner}::/tmp:/bin/sh\n`, mode: 0o644 }]);
+  await handle.start();
   const stop = async () => {
     const gone = handle.wait({ condition: "removed" }).catch(() => {});
     lifeline.end();
     await gone;
   };
   try {
+    const failure = async () =>
+      new UserError(`The server of volume ${volume} does not start: ${(await container.logTail(10)).trimEnd()}
+Start it as you used to, and import from that: --from postgres://…`);
     const user = await until(
       async () => {
         const log = await container.logTail(50);
+        if (log.includes(ended)) throw await failure();
         return /user=(.*)\n[\s\S]*ready to accept connections/.exec(log)?.[1];
       },
-      {
-        timeout: 120_000,
-        onTimeout: async () =>
-          new UserError(`The server of volume ${volume} does not start: ${await container.logTail(10)}`),
-      },
+      { timeout: 120_000, onTimeout: failure },
     );
     const source = { host: "127.0.0.1", port: "5432", user };
     return {
@@ -88,16 +90,22 @@ export async function serveVolume(
   }
 }
 
+const ended = "The server has ended.";
+
 /**
  * Single-user mode asks for no name, and so tells the superuser's, which the official image lets everybody choose. Settings of the
- * user's file stay, except those that reach outside.
+ * user's file stay, except those that reach outside. Bitnami's image keeps that file elsewhere, and the `wal_level` that slots need may
+ * have stood in a compose file.
  */
 const server = `data=$1; echo 'host all all 127.0.0.1/32 trust' > /tmp/hba
-own='-c archive_mode=off -c ssl=off -c logging_collector=off -c log_destination=stderr -c hba_file=/tmp/hba -c unix_socket_directories=/tmp'
+own='-c archive_mode=off -c ssl=off -c logging_collector=off -c log_destination=stderr -c hba_file=/tmp/hba -c unix_socket_directories=/tmp -c wal_level=logical'
+[ -e "$data/postgresql.conf" ] || own="$own -c config_file=/dev/null"
 user=$(echo 'select rolname from pg_roles where oid = 10' | postgres --single -D "$data" $own template1 | sed -n 's/.*rolname = "\\(.*\\)"[^"]*/\\1/p')
 echo "user=$user" >&2
 postgres -D "$data" $own -c listen_addresses=127.0.0.1 -c port=5432 -c autovacuum=off -c default_transaction_read_only=on -c lc_messages=C < /dev/null &
-cat > /dev/null; kill -INT $!; wait $!`;
+server=$!; exec 3<&0
+{ cat <&3 > /dev/null; kill -INT $server; } &
+wait $server; echo '${ended}' >&2; wait`;
 
 /** The container that has, or had, this volume. */
 async function findUser(engine: Docker, volume: string): Promise<Docker.ContainerInfo | undefined> {

@@ -53,6 +53,8 @@ test("what real databases have comes over, and belongs to the application", asyn
   expect(JSON.parse(stdout)).toMatchObject({ ...everything, largeObjects: 1 });
   expect(stderr).toContain("event trigger note_ddl, publication old_one");
   expect(stderr).not.toContain("p@ss");
+  const analyzed = "select count(*)::int n from pg_stats where tablename = 'measures'";
+  expect(await queryIn("once", analyzed)).toEqual([{ n: 2 }]);
   // As the application: columns that compute themselves, sequences, triggers, policies, views.
   expect(await queryIn("once", "insert into customers (name) values ('new') returning id, upper_name")).toEqual([
     { id: 20_001, upper_name: "NEW" },
@@ -212,7 +214,20 @@ test("dumps of every format, and the volume of a server that is gone", async () 
   await former.container.handle.stop();
   const several = await cluster.try("import", "--from", `volume:${former.volume}`, "--into", "volume");
   expect(several).toMatchObject({ exitCode: 1, stderr: expect.stringMatching(/several databases: another.*Name one/) });
+  const inVolume = (script: string) =>
+    runCommand("docker", [
+      "run",
+      "--rm",
+      `--volume=${former.volume}:/data`,
+      "--entrypoint=sh",
+      formerImage,
+      "-c",
+      script,
+    ]);
+  // As Bitnami's image leaves it.
+  await inVolume("chown -R 1001:0 /data; mv /data/postgresql.conf /data/aside");
   const volume = await cluster.run("import", "--from", `volume:${former.volume}/shop`, "--into", "volume");
   expect(volume.stdout).toContain("all are equal");
+  await inVolume("chown -R 999:999 /data; mv /data/aside /data/postgresql.conf");
   await former.container.handle.start();
 });
