@@ -7,13 +7,13 @@ import { declaredSettings, type Evidence, membersOf, parseOnce, reloadOf, scopeO
 import { type Finding, fail, note, pass } from "../health/finding.ts";
 import type { Server } from "../health/server.ts";
 import { excessOfShm, lackOfMemory, remedyOfMemory, remedyOfShm } from "./memory.ts";
-import { type Member, pendingChanges } from "./patroni.ts";
+import { cloneAnew, type Member, pendingChanges } from "./patroni.ts";
 
 export function examineServer(evidence: Evidence, node: string, server: Server): Finding[] {
   return [
     ...examineParameters(evidence, node, server),
     examineAccess(evidence, node, server),
-    examineChecksums(server, node),
+    examineChecksums(evidence, node, server),
     ...examineDiverged(evidence, node, server),
     ...examineBaseBackup(evidence, node, server),
   ];
@@ -64,14 +64,13 @@ function examineParameters(evidence: Evidence, node: string, server: Server): Fi
 }
 
 /** Whether a disk returns what was written to it. */
-function examineChecksums({ settings, checksumFailures }: Server, node: string): Finding {
+function examineChecksums({ plan }: Evidence, node: string, { settings, checksumFailures }: Server): Finding {
   if (settings.data_checksums !== "on") {
     return fail("checksums", "are off", "stop the cluster, and switch them on with pg_checksums on every node", node);
   }
   if (checksumFailures > 0) {
-    const remedy =
-      "its disk returns wrong data: replace it, and clone the node again; from a primary, switch over first";
-    return fail("checksums", `${checksumFailures} pages are damaged`, remedy, node);
+    const remedy = `check its disk, then clone it anew, which also ends this count; from a primary, switch over first: ${cloneAnew(plan, node)}`;
+    return fail("checksums", `pages are damaged: ${checksumFailures} reads have failed`, remedy, node);
   }
   return pass("checksums", "on, no page damaged", node);
 }
