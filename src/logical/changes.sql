@@ -34,6 +34,15 @@ begin
   end loop;
 end $$;
 
+-- Whether a publication's `where` asks for a column that this index lacks. With `columns`, the whole row would not do either.
+create or replace function postgres_cluster.filters_beyond(target regclass, identity regclass) returns bool language sql set search_path = '' as $$
+  select exists (select from pg_publication_rel r join pg_publication p on p.oid = prpubid
+                   join pg_depend on classid = r.tableoid and objid = r.oid join pg_attribute on attrelid = refobjid and attnum = refobjsubid
+                  where (pubupdate or pubdelete) and prattrs is null and (prrelid = target or prrelid in (select relid from pg_partition_ancestors(target)))
+                    and attname not in (select attname from pg_index join pg_attribute on attrelid = indrelid and attnum = any(indkey[:indnkeyatts - 1])
+                                         where indexrelid = identity))
+$$;
+
 -- An update or a delete is refused by the publisher if nothing identifies the row. Not every primary key does. As a whole, a row can be
 -- found only if all of it can be compared.
 create or replace function postgres_cluster.identify_rows(target regclass) returns void language plpgsql security definer
@@ -59,8 +68,10 @@ begin
         using hint = 'Add a primary key before.';
     end if;
     execute format('alter table only %s replica identity full', target);
+  elsif identity in ('d', 'i') and postgres_cluster.filters_beyond(target, pg_get_replica_identity_index(target)) then
+    execute format('alter table only %s replica identity full', target);
   elsif identity = 'f' and exists (select from pg_index i where indrelid = target and indisprimary and indimmediate
-                                      and age(i.xmin) <= age(pg_current_xact_id()::xid)) then
+                                      and age(i.xmin) <= age(pg_current_xact_id()::xid) and not postgres_cluster.filters_beyond(target, indexrelid)) then
     execute format('alter table only %s replica identity default', target);
   end if;
 end $$;
@@ -134,6 +145,11 @@ begin
                 and strpos(lower(statement), lower(rolname)) > 0 and tag ~ 'GRANT|REVOKE|PRIVILEGES|POLICY|SCHEMA|OWNER');
   if roles is not null then perform postgres_cluster.send(format('select postgres_cluster.make_roles(%L)', roles)); end if;
   perform postgres_cluster.send(statement);
+  -- There, the owner may give it to nobody else.
+  if tag = 'CREATE SCHEMA' and statement ~* '\mauthorization\M' then
+    perform postgres_cluster.send(format('create schema if not exists %s', object_identity))
+      from pg_event_trigger_ddl_commands() where object_type = 'schema';
+  end if;
   if tag ~ 'TABLE|SCHEMA|SELECT INTO' then perform postgres_cluster.send_tables(tag, changed); end if;
   if tag = 'ALTER TABLE' and statement ~* '\mattach\s+partition\M' then perform postgres_cluster.send_attached(changed); end if;
 end $$;
@@ -173,6 +189,9 @@ begin
     end loop;
   end loop;
   perform set_config('postgres_cluster.rewritten', '', true);
+  if exists (select from pg_class where oid = any(changed) and (relispartition or relkind = 'p')) then
+    perform postgres_cluster.watch_partitions();
+  end if;
 end $$;
 
 -- PostgreSQL sends none of the rows that a table has when it becomes a partition of a published one, unless it was published itself.

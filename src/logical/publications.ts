@@ -7,7 +7,7 @@ import { type Look, lookAtAll, lookingAt } from "./rights.ts";
 /** Schema changes reach every subscriber by this publication (see setup.sql). */
 export const ownPublication = "postgres_cluster";
 
-/** Publications with this comment are the stack config's; users may have others, such as for Debezium. */
+/** Publications with this comment are the stack config's; users may have others, such as for Debezium. As in truncations.sql. */
 const mark = "declared in the stack config";
 
 /**
@@ -79,6 +79,7 @@ async function declare(client: Client, publication: PublicationSpec, unsent: rea
   await client.query("select from postgres_cluster.publish_tables(false)");
   await client.query("select postgres_cluster.identify_rows(oid) from pg_class where oid = any($1)", [unsent]);
   await client.query(`comment on publication ${name} is '${mark}'`);
+  await client.query("select postgres_cluster.watch_partitions()");
   await refuseUnwritable(client, publication);
 }
 
@@ -219,6 +220,14 @@ const addExtension =
 
 const addKey = "Add a primary key in a schema file, or publish only `operations: [insert, truncate]`.";
 
+const widenIdentity =
+  "In a schema file or a migration: `alter table … replica identity full`. With `columns`, instead `replica identity using index`, with a unique index on the key and the columns of `where`, all of them published and `not null`.";
+
+function hintFor({ message, detail, hint }: pg.DatabaseError): string | undefined {
+  if (message.startsWith("permission denied to create extension")) return addExtension;
+  return detail?.includes("WHERE expression is not part of the replica identity") ? widenIdentity : hint;
+}
+
 /** Passes PostgreSQL's words on, with the place in the stack config that they are about. */
 export async function asDeclared<T>(place: string, work: () => Promise<T>): Promise<T> {
   try {
@@ -227,7 +236,7 @@ export async function asDeclared<T>(place: string, work: () => Promise<T>): Prom
     if (error instanceof UserError) throw new UserError(`${place}: ${error.message}`);
     if (!(error instanceof pg.DatabaseError)) throw error;
     const { message, detail, where, code } = error;
-    const hint = message.startsWith("permission denied to create extension") ? addExtension : error.hint;
+    const hint = hintFor(error);
     const lines = [
       `${place}: ${message}`,
       ...(detail ? [`  DETAIL: ${detail}`] : []),

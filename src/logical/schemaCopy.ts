@@ -13,8 +13,8 @@ import { publisherConninfo, type Subscriber } from "./subscriber.ts";
 
 /** Creates or updates what this mode keeps in a node's database; does nothing if it is as it should be. */
 export async function setUp(client: Client, owner: string): Promise<void> {
-  const text = ["setup.sql", "../follow/running.sql", "../follow/repeating.sql", "changes.sql"].map((file) =>
-    readFileSync(new URL(file, import.meta.url), "utf8"),
+  const text = ["setup.sql", "../follow/running.sql", "../follow/repeating.sql", "truncations.sql", "changes.sql"].map(
+    (file) => readFileSync(new URL(file, import.meta.url), "utf8"),
   );
   const sql = text.join("\n").replaceAll("OWNER", pg.escapeIdentifier(owner));
   const version = hash("sha256", sql);
@@ -36,11 +36,11 @@ export async function copySchema({ plan, container, node, here, publisher }: Sub
 Save what you need of it. Then let it begin anew: ${container.typed("rm -f")}; ${container.typed("volume rm")}-data; and run \`up\`.`);
   }
   await createMissingRoles(here.client, await rolesOf(publisher.client));
-  await container.run(["bash", "-c", copyScript, "copy", publisherConninfo(plan), plan.database, id]);
+  await container.run(["bash", "-c", copyScript, "copy", publisherConninfo(plan), plan.database, id, plan.owner]);
   here.say(`${node}: has the publisher's schema`);
 }
 
-async function rolesOf(client: Client): Promise<readonly string[]> {
+export async function rolesOf(client: Client): Promise<readonly string[]> {
   const { rows } = await client.query("select rolname as name from pg_roles where rolname !~ '^pg_'");
   return rows.map(({ name }) => name);
 }
@@ -51,8 +51,16 @@ trap 'rm -rf "$PWD"' EXIT`;
 /** Prints the schema of the database `$1` as SQL: all that is the application's, perhaps as a snapshot saw it. */
 export const dumpSchema = `pg_dump -d "$1" \${SNAPSHOT:+"--snapshot=$SNAPSHOT"} -Fc --schema-only --exclude-schema='postgres_cluster|postgres_cluster_upgrade' --no-publications --no-subscriptions -f schema
 pg_restore --list schema > all
-grep -v ' EVENT TRIGGER ' all > list
+grep -Ev ' EVENT TRIGGER | TRIGGER .* postgres_cluster_truncate ' all > list
 pg_restore --use-list=list -f - schema`;
+
+/**
+ * For psql, with the variable `owner`. Later statements run with that role's rights, so it gets what the publisher's other roles own:
+ * here they are names alone, which can't log in.
+ */
+export const takeOver = `select distinct format('reassign owned by %I to %I', rolname, :'owner') from pg_roles r join pg_shdepend on refobjid = r.oid
+  where deptype = 'o' and dbid = (select oid from pg_database where datname = current_database()) and not (rolcanlogin or rolsuper)
+    and not exists (select from pg_auth_members where roleid = r.oid) and rolname <> :'owner' \\gexec`;
 
 /**
  * What was run as a statement before is part of the schema already, so it is recorded but not run. Both are of one moment, since
@@ -76,12 +84,15 @@ PSQL
   echo "set postgres_cluster.running = 'on';" # partitions that are made here are no news
   cat schema.sql
   echo 'reset all;'
+  cat <<'SQL'
+${takeOver}
+SQL
   echo 'alter table postgres_cluster.statements disable trigger run;'
   echo '\\copy postgres_cluster.statements from statements'
   echo 'alter table postgres_cluster.statements enable always trigger run;'
   echo "insert into postgres_cluster.origin values ('$3');"
 } > all.sql
-PGOPTIONS="$PGOPTIONS -c event_triggers=off" psql -X -q -1 -v ON_ERROR_STOP=1 -d "$2" -f all.sql > /dev/null`;
+PGOPTIONS="$PGOPTIONS -c event_triggers=off" psql -X -q -1 -v ON_ERROR_STOP=1 -v owner="$4" -d "$2" -f all.sql > /dev/null`;
 
 /** Runs the schema changes that came while it had no slot. Its copies are outdated: they could be in the way, and are made anew. */
 export async function catchUpSchema({ plan, here, publisher }: Subscriber): Promise<void> {

@@ -1,9 +1,10 @@
 import pg, { type Client } from "pg";
 import { UserError } from "../core/userError.ts";
-import { awaitPosition } from "../follow/subscription.ts";
+import { awaitPosition, createMissingRoles } from "../follow/subscription.ts";
 import { inTransaction, lockPatience, patiently } from "../follow/waiting.ts";
 import type { ComparisonPlace } from "./compareRows.ts";
 import { runAs } from "./rights.ts";
+import { rolesOf, takeOver } from "./schemaCopy.ts";
 import { publisherConninfo, type Subscriber } from "./subscriber.ts";
 import { type PublishedTable, publishedTables } from "./tables.ts";
 
@@ -182,7 +183,10 @@ export async function mendTables(
   if (missing.length > 0) {
     here.say(`${node}: makes ${missing.join(", ")}, which only the publisher has`);
     const patterns = missing.flatMap((table) => ["-t", table]);
-    await container.run(["bash", "-c", makeTables, plan.database, publisherConninfo(plan), ...patterns]);
+    await createMissingRoles(here.client, await rolesOf(publisher.client));
+    const { rows } = await here.client.query(lackingSchemas, [missing]);
+    for (const { make } of rows) await inTransaction(here, () => runAs(here.client, plan.owner, make));
+    await container.run(["bash", "-c", makeTables, plan.database, publisherConninfo(plan), plan.owner, ...patterns]);
   }
   const differences = await findTwice(() => findDifferences(publisher.client, here.client, published), settle);
   if (differences.length > 0) {
@@ -215,7 +219,14 @@ That is ${node}'s own. Keep its definition, drop it there, run \`up\` again, and
 const copiedInPart = `select name as table from unnest($1::text[]) name join postgres_cluster.copies on relation = name::regclass
   where definition->>'columns' is not null`;
 
+const lackingSchemas = `select distinct format('create schema %I', part[1]) as make from unnest($1::text[]) name, parse_ident(name) part
+  where cardinality(part) = 2 and not exists (select from pg_namespace where nspname = part[1])`;
+
 const makeTables = `set -euo pipefail
 export PGOPTIONS="-c search_path="
-pg_dump -d "$1" --schema-only --no-publications "\${@:2}" |
-  PGOPTIONS="$PGOPTIONS -c event_triggers=off" psql -X -q -1 -v ON_ERROR_STOP=1 -d "$0" -o /dev/null`;
+{
+  pg_dump -d "$1" --schema-only --no-publications "\${@:3}"
+  cat <<'SQL'
+${takeOver}
+SQL
+} | PGOPTIONS="$PGOPTIONS -c event_triggers=off" psql -X -q -1 -v ON_ERROR_STOP=1 -v owner="$2" -d "$0" -o /dev/null`;

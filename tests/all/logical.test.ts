@@ -205,6 +205,31 @@ test("migrations: a partition brings its rows, and a dropped schema leaves the s
   expect(await stack.onSubscriber(`table ${kept[0]!.schemaname}.sums`)).toEqual([{ count: 3 }]);
 });
 
+test("migrations: a single partition is truncated, a schema is another role's, and a filtered table gets a new key", async () => {
+  const sql = `create schema kept; create table kept.parts (id int primary key) partition by range (id);
+    create table kept.low partition of kept.parts for values from (0) to (10);
+    create table tenants (id int, tenant int); alter table tenants replica identity full`;
+  stack.declare("kept.sql", sql, {
+    name: "kept",
+    schemas: ["kept"],
+    tables: [{ name: "public.tenants", where: "tenant = 5" }],
+  });
+  await stack.cluster.up();
+  await asApplication(`create table kept.high partition of kept.parts for values from (10) to (20);
+    insert into kept.parts values (1), (2), (11), (12); truncate kept.low; insert into kept.parts values (1)`);
+  await asApplication("truncate kept.high");
+  await asApplication("alter table tenants add primary key (id); insert into tenants values (1, 5), (2, 5)");
+  await asApplication("delete from tenants where id = 1");
+  expect(await stack.faults()).toEqual([]);
+  expect(await stack.onSubscriber("table kept.parts")).toEqual([{ id: 1 }]);
+
+  await stack.onPublisher("create role keeper; grant keeper to app");
+  await asApplication(`drop schema kept cascade; create schema kept authorization keeper;
+    create table kept.things (id int primary key); insert into kept.things values (1)`);
+  expect(await stack.faults()).toEqual([]);
+  expect(await stack.onSubscriber("table kept.things")).toEqual([{ id: 1 }]);
+});
+
 test("a function that an index calls never runs as superuser, whatever is done to its table", async () => {
   const sql = `create function who() returns int immutable language plpgsql as $$ begin
       begin

@@ -1,0 +1,40 @@
+-- PostgreSQL sends no `truncate` of a single partition of a table that is published by its root, and no event trigger hears of one. So
+-- each partition has a trigger. OWNER stands for the role that owns the database.
+
+-- On the publisher: gives it to the partitions of published tables that lack it.
+create or replace function postgres_cluster.watch_partitions() returns void language plpgsql security definer set search_path = '' as $$
+declare target regclass;
+begin
+  for target in
+    select c.oid from pg_class c
+     where relispartition and relkind = 'r' and not exists (select from pg_trigger where tgrelid = c.oid and tgname = 'postgres_cluster_truncate')
+       and exists (select from pg_partition_ancestors(c.oid) join pg_publication_rel on prrelid = relid join pg_publication p on p.oid = prpubid
+                    where relid <> c.oid and pubtruncate and obj_description(p.oid, 'pg_publication') = 'declared in the stack config')
+  loop
+    execute format('create or replace trigger postgres_cluster_truncate after truncate on %s
+                      execute function postgres_cluster.send_truncate()', target);
+  end loop;
+end $$;
+
+create or replace function postgres_cluster.send_truncate() returns trigger language plpgsql security definer set search_path = '' as $$
+declare before text := coalesce(current_setting('postgres_cluster.running', true), '');
+begin
+  -- A subscriber that began with a base backup has the trigger, too.
+  if exists (select from postgres_cluster.origin) then return null; end if;
+  perform set_config('postgres_cluster.running', 'on', true);
+  perform postgres_cluster.send(format('select postgres_cluster.empty_partition(%L)', tg_relid::regclass));
+  perform set_config('postgres_cluster.running', before, true);
+  return null;
+end $$;
+
+-- On a subscriber. A table that is being copied may have later rows already.
+create or replace function postgres_cluster.empty_partition(target text) returns void language plpgsql security definer set search_path = '' as $$
+begin
+  if exists (select from pg_partition_ancestors(to_regclass(target)) join postgres_cluster.copies on relation = relid
+               join pg_subscription_rel on srrelid = relid where srsubstate = 'r' and definition->'operations' ? 'truncate') then
+    perform postgres_cluster.delete_from(target::regclass::text);
+  end if;
+end $$;
+
+revoke execute on function postgres_cluster.watch_partitions, postgres_cluster.send_truncate, postgres_cluster.empty_partition from public;
+grant execute on function postgres_cluster.watch_partitions, postgres_cluster.empty_partition to OWNER;
