@@ -1,6 +1,7 @@
 import {
   closeSync,
   constants,
+  fchmodSync,
   ftruncateSync,
   mkdirSync,
   openSync,
@@ -31,11 +32,14 @@ export function provideCaFile(stack: string, caCertificate: string, project?: st
   const file = caFileOf(stack, project);
   // Docker makes an empty folder where a container wants to mount a file that is not there, as after `git clean`.
   if (ifThere(() => statSync(file))?.isDirectory()) rmdirSync(file);
-  if (ifThere(() => readFileSync(file, "utf8")) === caCertificate) return;
+  const former = ifThere(() => readFileSync(file, "utf8"));
+  if (former === caCertificate) return;
   mkdirSync(dirname(dirname(file)), { recursive: true, mode: 0o700 });
   mkdirSync(dirname(file), { recursive: true });
   const handle = openSync(file, constants.O_WRONLY | constants.O_CREAT, 0o644);
   try {
+    // Whatever the umask is: an application's container reads it as a user of its own.
+    if (former === undefined) fchmodSync(handle, 0o644);
     const length = writeSync(handle, caCertificate);
     ftruncateSync(handle, length); // of two authorities, the first one stays
   } finally {

@@ -61,7 +61,7 @@ RUN if [ -n "$EXTENSIONS" ]; then \
 USER postgres
 RUN initdb --no-sync --no-instructions --auth=peer -D /usr/local/share/trial
 
-COPY *.lua /usr/local/share/
+COPY --chmod=644 *.lua /usr/local/share/
 COPY --chmod=755 postgres-alive memory-bound initdb-ahead /usr/local/bin/
 COPY --chmod=755 *.py /usr/local/lib/postgres-cluster/
 # Containers can't write there, and would compile it at every start.

@@ -28,3 +28,15 @@ test("a container that has the file mounted sees each new one", () => {
   expect(new Set(inodes).size).toBe(1);
   rmSync(project, { recursive: true });
 });
+
+test("every user of a container may read it, whatever the umask is", () => {
+  const project = mkdtempSync(join(tmpdir(), "ca-file-"));
+  const umask = process.umask(0o077);
+  try {
+    provideCaFile("quorum", "first\n", project);
+    expect(statSync(caFileOf("quorum", project)).mode & 0o777).toBe(0o644);
+  } finally {
+    process.umask(umask);
+    rmSync(project, { recursive: true });
+  }
+});

@@ -1,4 +1,5 @@
 import { spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { projectDir } from "../../../src/toolchain/project.ts";
@@ -17,4 +18,9 @@ test.skipIf(python.error !== undefined)("the pure parts of image/, by the tests 
   );
   expect(stderr).toMatch(/Ran \d+ tests?/);
   expect(status, stderr).toBe(0);
+});
+
+test("no file has its rights in the image from the checkout, whose umask may let only its owner read", () => {
+  const copies = readFileSync(join(projectDir, "src/image/Dockerfile"), "utf8").match(/^COPY .*/gm)!;
+  expect(copies.filter((line) => !line.includes("--chmod="))).toEqual([]);
 });
