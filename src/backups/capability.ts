@@ -104,7 +104,7 @@ export const backups: Capability = {
     return [versionOf(spec), otherVersionOf(spec) ?? []].flat().map((version, index) =>
       planContainer(spec, "backup", {
         name: keeperOf(spec, version),
-        command: ["backup"],
+        command: folder ? ["backup", "serve", folder.host] : ["backup"],
         keeps: { volume: backupsVolume(stack), path: paths.backups, forGood: true, resource: "backups" },
         ...(folder && { folder }),
         metrics: { port: 8010 },

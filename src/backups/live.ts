@@ -105,6 +105,8 @@ function remedyFor(code: FaultCode | undefined, plan: ClusterPlan, stanza: strin
       return `to get the former database back: \`${run("restore")} --stack ${stack} --in-place\`. If nobody needs that: ${forget}`;
     case "other cluster":
       return `to rehearse a restore: \`${run("restore")} --stack ${stack} --as NEW\`. If the other cluster is gone, this one takes its place after ten minutes, or at once: ${docker(plan, "exec", "backup")} backup own ${stanza}`;
+    case "other folder":
+      return `mount its disk or share, then: \`${docker(plan, "restart", "backup")}\`. To begin anew there, let the containers write to it, then: ${docker(plan, "exec", "backup")} backup own ${stanza}`;
     case "other past": {
       const { nodes } = plan.scopes.find((scope) => scope.stanza === stanza)!;
       const way = nodes.length > 1 ? `${run("switchover")} --stack ${stack}` : docker(plan, "restart", nodes[0]!);

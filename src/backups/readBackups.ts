@@ -27,6 +27,7 @@ export interface ScopeBackups {
 export type FaultCode =
   | "other database"
   | "other cluster"
+  | "other folder"
   | "other past"
   | "passphrase"
   | "no index"

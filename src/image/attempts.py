@@ -15,7 +15,7 @@ STATE = "/run/postgresql/backups"
 # The code of a fault that another timeline ends (see `owner`).
 OTHER_PAST = "other past"
 # Codes of faults that no further attempt mends.
-LASTING = (OTHER_PAST, "key", "passphrase", "full")
+LASTING = (OTHER_PAST, "key", "passphrase", "full", "other folder")
 
 
 def passes(failure: Failure) -> bool:

@@ -2,7 +2,7 @@
 """Keeps the backups of a cluster: pgBackRest's repository host, which takes a backup when one is due, and proves it by
 restoring it.
 
-  backup                         what the container runs
+  backup [serve FOLDER]          what the container runs; the repository is that folder of the host
   backup now full|diff STANZA    takes a backup and proves it
   backup prove STANZA            proves the newest one again
   backup forget STANZA           removes all of its backups: its server, which is stopped, gets other data
@@ -263,7 +263,8 @@ def look_after_all() -> None:
         time.sleep(5 if said else 30)
 
 
-def serve() -> None:
+def serve(on_host: str = "") -> None:
+    note("place", folder=on_host, inode=on_host and os.stat(REPOSITORY).st_ino)
     folder = os.environ["PGBACKREST_CONFIG_PATH"]
     if not os.path.lexists(folder):
         os.symlink(f"{CONFIG}/backup", folder)
@@ -367,7 +368,7 @@ def main(command: str = "serve", *arguments: str) -> None:
             owner.report_conflict(os.path.basename(path))
         sys.exit(1)
     elif command == "serve":
-        serve()
+        serve(*arguments)
     elif command == "now":
         kind, stanza = arguments
         with attempt(stanza, say) as say:

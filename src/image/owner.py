@@ -12,7 +12,7 @@ import uuid
 from collections.abc import Collection, Mapping
 from typing import Any, NamedTuple
 
-from attempts import OTHER_PAST
+from attempts import OTHER_PAST, noted
 from programs import Failure, read_text, write_text
 from repository import ask, pgbackrest, put, reach, read_file
 from wal import BEGINS, Timeline, Timelines
@@ -30,6 +30,8 @@ def write_note(kind: str, stanza: str, what: Any) -> None:
 
 # In the volume of the backup container, which lives as long as the cluster's data.
 IDENTITY = "/var/lib/pgbackrest/identity"
+# Where it has signed last: `backups.folder`, and the inode of that.
+PLACE = "/var/lib/pgbackrest/place"
 # Seconds: so often the owner says that it is there, and so long it must be silent until another cluster takes its place.
 SIGN, SILENCE = 60, 600
 
@@ -70,6 +72,11 @@ def sign_for(stanza: str, force: bool) -> None:
     if not force and not is_free(sign, own, now):
         hold_off(stanza)
         raise Failure("the repository belongs to another cluster of this name, which uses it", "other cluster")
+    place, former = noted("place"), json.loads(read_text(PLACE, absent="{}"))
+    if not force and not sign and is_replaced(former, place):
+        raise Failure(
+            f"{place['folder']} is another folder than before, without this cluster's backups", "other folder"
+        )
     if sign.get("cluster") != own or sign["at"] < now - SIGN:
         try:
             write_note("owner", stanza, {"cluster": own, "at": int(now)})
@@ -77,6 +84,13 @@ def sign_for(stanza: str, force: bool) -> None:
             # A full repository stays its owner's, who alone may make room there, and says if that fails.
             if error.errno != errno.ENOSPC or sign.get("cluster") != own:
                 raise
+    if place and place != former:
+        write_text(PLACE, json.dumps(place))
+
+
+def is_replaced(former: Mapping[str, Any], place: Mapping[str, Any]) -> bool:
+    """Whether another folder has the same path, as a mount point has without its disk. One that was emptied is still the same."""
+    return bool(place.get("folder")) and former.get("folder") == place["folder"] and former != place
 
 
 # ---- Another past: the cluster went back to an older state by itself, with the snapshot of a running machine, or while the repository

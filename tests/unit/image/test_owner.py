@@ -2,7 +2,7 @@
 
 import unittest
 
-from owner import SILENCE, is_free
+from owner import SILENCE, is_free, is_replaced
 
 
 class Owner(unittest.TestCase):
@@ -17,6 +17,19 @@ class Owner(unittest.TestCase):
         ]:
             with self.subTest(sign=sign):
                 self.assertEqual(is_free(sign, "own", now), expected)
+
+    def test_only_another_folder_at_the_same_path_is_taken_for_a_missing_disk(self) -> None:
+        share = {"folder": "/mnt/nas", "inode": 2}
+        for former, place, expected in [
+            (share, {"folder": "/mnt/nas", "inode": 917}, True),
+            (share, share, False),
+            (share, {"folder": "/mnt/new", "inode": 917}, False),
+            (share, {"folder": "", "inode": ""}, False),  # a bucket or a volume
+            (share, {}, False),  # its container just begins
+            ({}, share, False),
+        ]:
+            with self.subTest(former=former, place=place):
+                self.assertEqual(is_replaced(former, place), expected)
 
 
 if __name__ == "__main__":
