@@ -53,7 +53,7 @@ const stopTimeout = 120;
  * Removes containers and networks that Pulumi does not know, and will make: their names would clash. Those are what this state says that
  * an interrupted run was creating, and any container beside others that it knows, or has verified: a `pulumi refresh` on another Engine
  * takes all of them for gone. Data is safe: volumes are never touched, since creating an existing one is no error in Docker. Returns the
- * ids that it knows, and those of the `spared`.
+ * ids that it knows, and those of the `spared`, whose networks stay with them.
  */
 export async function removeForgotten(
   stack: string,
@@ -64,7 +64,7 @@ export async function removeForgotten(
   const { known, forgotten } = await compareWithState(stack, engines, state);
   const progress = createProgress();
   for (const { kind, id, name, remove } of forgotten) {
-    if (spared.includes(name)) known.add(id);
+    if (kind === "network" ? spared.length > 0 : spared.includes(name)) known.add(id);
     else await progress.step(`Removing the ${kind} ${name}, which Pulumi does not know and makes anew`, remove);
   }
   return known;
