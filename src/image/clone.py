@@ -142,11 +142,11 @@ def ask_primary(command: str) -> list[str]:
 
 def restore_backup(needed: int) -> dict[str, Any] | None:
     """Returns None where a base backup is the better way: for a small database, and after much WAL."""
-    if needed < WAL_FACTOR * SEGMENT or read_conflict(options.stanza):
+    if needed < WAL_FACTOR * SEGMENT:
         return None
     system, timeline, now, _database = ask_primary("IDENTIFY_SYSTEM")
-    found = info(options.stanza, timeout=10)
-    if not found["backup"]:
+    found = info(options.stanza, timeout=10)  # first: the host of the backups may be the one that has died
+    if not found["backup"] or read_conflict(options.stanza):
         return None
     backup, size = found["backup"][-1], found["backup"][-1]["info"]["size"]
     start, stop = (position(backup["lsn"][end]) for end in ("start", "stop"))
