@@ -125,16 +125,26 @@ export async function createEncryptionSalt(passphrase: Passphrase): Promise<stri
   return ["v1", salt.toString("base64"), "v1", nonce.toString("base64"), sealed.toString("base64")].join(":");
 }
 
-/** Whether the salt was made with this passphrase. True for an unknown format, which Pulumi itself has to judge. */
-export async function passphraseFits(passphrase: Passphrase, encryptionSalt: string): Promise<boolean> {
-  const [version, salt, cipherVersion, nonce, sealed] = encryptionSalt.split(":");
+/**
+ * Whether the salt was made with this passphrase, or else whether a `secret` of a stack file was made with both. True for an unknown
+ * format, which Pulumi itself has to judge.
+ */
+export async function passphraseFits(
+  passphrase: Passphrase,
+  encryptionSalt: string,
+  secret?: string,
+): Promise<boolean> {
+  const [version, salt, ...own] = encryptionSalt.split(":");
+  const [cipherVersion, nonce, sealed] = secret?.split(":") ?? own;
   if (version !== "v1" || cipherVersion !== "v1" || !salt || !nonce || !sealed) return true;
   const key = await deriveKey(passphrase, Buffer.from(salt, "base64"));
   const message = Buffer.from(sealed, "base64");
   const decipher = createDecipheriv("aes-256-gcm", key, Buffer.from(nonce, "base64"));
   decipher.setAuthTag(message.subarray(-16));
   try {
-    return Buffer.concat([decipher.update(message.subarray(0, -16)), decipher.final()]).toString() === knownWord;
+    decipher.update(message.subarray(0, -16));
+    decipher.final();
+    return true;
   } catch {
     return false; // the tag does not match: wrong key
   }
@@ -271,11 +281,19 @@ export function replaceFile(file: string, text: string): void {
   renameSync(draft, file);
 }
 
-/** After a failure of Pulumi: throws a UserError if the passphrase is why, which Pulumi's own message says badly. */
+/** After a failure of Pulumi: throws a UserError if the passphrase or the salt is why, which Pulumi's own message says badly. */
 export async function explainFailure({ project, passphrase }: Prepared, stack: string): Promise<void> {
-  const { encryptionSalt } = readStackConfig(project, stack);
-  if (encryptionSalt === undefined || (await passphraseFits(passphrase, encryptionSalt))) return;
-  throw new UserError(wrongPassphraseMessage(stack, passphrase));
+  const { file, text, encryptionSalt } = readStackConfig(project, stack);
+  if (encryptionSalt === undefined) return;
+  if (!(await passphraseFits(passphrase, encryptionSalt)))
+    throw new UserError(wrongPassphraseMessage(stack, passphrase));
+  const config: Record<string, { secure?: unknown } | null> = parseDocument(text).toJS().config ?? {};
+  for (const [key, value] of Object.entries(config)) {
+    if (typeof value?.secure !== "string" || (await passphraseFits(passphrase, encryptionSalt, value.secure))) continue;
+    throw new UserError(
+      `${key} in ${file} was encrypted with another \`encryptionsalt\` than the one there, as happens when only the secret is copied or committed. Set it again, to the same value, and commit the whole file: pulumi config set --secret ${key} --stack ${stack}`,
+    );
+  }
 }
 
 function wrongPassphraseMessage(stack: string, { source }: Passphrase): string {

@@ -20,6 +20,7 @@ import { createProgress } from "../../../src/toolchain/run.ts";
 import {
   createEncryptionSalt,
   ensureStack,
+  explainFailure,
   fileBackendFolder,
   findBackend,
   findPassphrase,
@@ -92,6 +93,21 @@ describe("a stack's config file", () => {
     mkdirSync(join(project, "configs"), { recursive: true });
     writeFileSync(join(project, "configs", `Pulumi.${stack}.yaml`), text);
   };
+
+  test("with a secret that was made with another salt is told how to set it again", async () => {
+    const passphrase = { env: { PULUMI_CONFIG_PASSPHRASE: "abc" }, source: "test" };
+    const explain = (salt: string) => {
+      const secure = "v1:J7OV15N/ZpW8u+6c:aalYBUM4XJxNBgn1T/CB8AA=";
+      write("shop", `config:\n  p:port: 1\n  p:key: { secure: "${secure}" }\nencryptionsalt: ${salt}\n`);
+      return explainFailure({ project, passphrase } as Prepared, "shop");
+    };
+    await expect(
+      explain("v1:riWPrFL7KO4=:v1:ZY6UdGjm87ZZZcmI:aBv5O8SeKjE1re55X1ZFK8nKusS6zQ=="),
+    ).resolves.toBeUndefined();
+    await expect(explain(await createEncryptionSalt(passphrase))).rejects.toThrow(
+      "pulumi config set --secret p:key --stack shop",
+    );
+  });
 
   test("tells its salt and whether it holds secrets; if it does not exist, the error lists those that do", () => {
     write("quorum", "config: {}\nencryptionsalt: v1:a=:v1:b:c\n");
