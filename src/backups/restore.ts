@@ -20,6 +20,7 @@ import { projectDir } from "../toolchain/project.ts";
 import { pulumi } from "../toolchain/stack.ts";
 import { specOf, withoutOthers, withVersion } from "../upgrade/declare.ts";
 import { discard, exchange, firstNodes, type Leaders, leaders } from "./exchange.ts";
+import { presentPasswords } from "./restoredPasswords.ts";
 import { declare, declareRestored, remnants } from "./restoredStack.ts";
 import {
   claimBackups,
@@ -120,6 +121,9 @@ function declarationThen(
   return postgres === versionOf(present) ? text : withVersion(stack, text, postgres);
 }
 
+/** Where image/restore.py looks for them. */
+const passwordsFile = "/run/postgresql/passwords.sql";
+
 interface Work extends Restore {
   readonly options: RestoreOptions;
   readonly target: RestoreTarget | undefined;
@@ -155,6 +159,7 @@ async function restoreScopes(work: Work, interrupted: AbortSignal): Promise<read
       await refusePresent(home, plan, node.keeps.volume);
       await refuseFormer(errand.container, source, scope.stanza, as);
     } else if (!takeOver) await refuseForeign(work, errand.container, home, stanza);
+    await errand.container.run(["sh", "-c", `cat > ${passwordsFile}`], await presentPasswords(work, scope));
     const follows = isSubscriber(scope);
     const data = as ? places.data : places.restored;
     const until = follows ? [...targetOptions(moment), "--follows"] : targetOptions(target, backup);

@@ -61,6 +61,12 @@ export async function appliedCluster(prepared: Prepared, stack: string): Promise
   };
 }
 
+/** Undefined if the stack is not up. */
+export async function appliedSecrets(prepared: Prepared, stack: string): Promise<Secrets | undefined> {
+  const environment = await recordedHook(prepared, stack);
+  return environment && JSON.parse(environment.SECRETS!);
+}
+
 /** The input of the last hook. A program's cluster is named after its stack and itself: `dev-orders`. */
 async function recordedHook(prepared: Prepared, name: string): Promise<Readonly<Record<string, string>> | undefined> {
   if (stacksIn(prepared.project).includes(name)) {

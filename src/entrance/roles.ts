@@ -172,6 +172,10 @@ export function scramVerifier(password: string, salt: Buffer = randomBytes(16), 
   return `SCRAM-SHA-256$${rounds}:${salt.toString("base64")}$${storedKey}:${hmac("Server Key").toString("base64")}`;
 }
 
+/** The stored form if it is of this password, otherwise a new one. */
+export const verifierOf = (password: string, stored: string | null): string =>
+  matchesVerifier(password, stored) ? stored! : scramVerifier(password);
+
 /** Whether this stored form matches this password; false for anything but SCRAM-SHA-256. */
 function matchesVerifier(password: string, stored: string | null): boolean {
   const parts = /^SCRAM-SHA-256\$(\d+):([^$]+)\$/.exec(stored ?? "");

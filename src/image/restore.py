@@ -23,6 +23,8 @@ from wal import Timelines, position
 # For those who follow another server to a moment: where the repository has nothing from after it, the newest will do, and where
 # there is no backup from before it, nothing.
 FOLLOWS = "--follows"
+# A query for the statements that set the present passwords: see backups/restoredPasswords.ts.
+PASSWORDS = "/run/postgresql/passwords.sql"
 
 
 def unfinished(data: str) -> str:
@@ -46,6 +48,8 @@ def restore_server(stanza: str, data: str, options: list[str], say: Say) -> str 
         try:
             refuse_follower()
             leave_publishers()
+            if os.path.exists(PASSWORDS):
+                ask("postgres", f"{read_text(PASSWORDS)}\n\\gexec")
             known = ask("postgres", "select oid from pg_tablespace")
         finally:
             stop(server)

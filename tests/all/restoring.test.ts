@@ -8,6 +8,7 @@ import { withConnection } from "../../src/place/sql.ts";
 import { projectDir } from "../../src/toolchain/project.ts";
 import { TestCluster } from "../integration/support/cluster.ts";
 import { LogicalStack } from "../integration/support/logical.ts";
+import { query } from "../integration/support/query.ts";
 
 /** Back to moments that are hard to find, onto machines that are new, with databases whose owners have ideas of their own. */
 let cluster: TestCluster;
@@ -132,6 +133,18 @@ describe("from a backup that is older than a tablespace", () => {
     expect(await kept()).toEqual(["10", "1000"]);
     await cluster.run("backup");
   });
+});
+
+test("back to before a rotation: the present passwords hold from the start, and `up` has none to set", async () => {
+  await cluster.run("backup");
+  const [former, then] = [await cluster.connectionString(), await now()];
+  await cluster.run("rotate", "--passwords");
+  const verifier = "select rolpassword from pg_authid where rolname = 'app'";
+  const present = await onPrimary(verifier);
+  const { stdout, stderr } = await cluster.run("restore", "--in-place", "--yes", "--to", then);
+  expect(stdout + stderr).not.toContain("password of");
+  expect(await onPrimary(verifier)).toEqual(present);
+  await expect(query(former, "select")).rejects.toThrow("password authentication failed");
 });
 
 test("an index that another version of a library has sorted is called a fault of the live database, with its remedy", async () => {
