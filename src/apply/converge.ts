@@ -62,10 +62,24 @@ export async function converge(
       // Each version tries its own settings.
       const own = scope.follows ? (await container.inspect())!.Image : image;
       await applySettings(patroni, connections, plan, { stack: plan.stack, image: own, resources, engine });
-      if (isEntrance(plan, scope.name)) {
-        await connections.use(container, (client) => refuseEmpty(whole, client, connections));
-      }
-      await settleLeader(plan, scope, container, connections, secrets, mend(`${leader}: `));
+      const settle = async (node: string) => {
+        const container = patroni.container(node);
+        if (isEntrance(plan, scope.name)) {
+          await connections.use(container, (client) => refuseEmpty(whole, client, connections));
+        }
+        await settleLeader(plan, scope, container, connections, secrets, mend(`${node}: `));
+      };
+      // Patroni calls a server the leader for a moment after it has begun to stop.
+      const ifWritable = async (node: string) => {
+        const asked = await connections.useIfUp(patroni.container(node), (client) => client.query(isPrimary));
+        return asked?.rowCount ? node : undefined;
+      };
+      await settle(leader).catch(async (error) => {
+        if (await ifWritable(leader)) throw error;
+        say(`${leader} leads no more, so the next leader gets the rest: ${error.message}`);
+        const next = async () => ifWritable(await awaitMembers(plan, patroni));
+        await settle(await until(next, { timeout: 60_000, interval: 250, onTimeout: () => error }));
+      });
     }),
   );
   await Promise.all(
@@ -78,6 +92,8 @@ export async function converge(
   recordData(plan.stack, plan.database);
   return verify(whole, secrets, connections);
 }
+
+const isPrimary = "select where not pg_is_in_recovery()";
 
 const mend =
   (where = ""): Mend =>

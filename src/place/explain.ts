@@ -8,6 +8,8 @@ import type { Container } from "./container.ts";
 export function explain(error: unknown): string {
   if (error instanceof AggregateError) return error.errors.map(explain).join("\n");
   if (error instanceof UserError) return error.message;
+  // By its name: who explains an error need not load the driver.
+  if ((error as Error).name === "ServerUnavailable") return (error as Error).message;
   const { message, stack, severity, detail, hint, statusCode, json, address } = error as Error & {
     /** Of `pg`. */
     severity?: string;

@@ -4,6 +4,7 @@ import Docker from "dockerode";
 import pg from "pg";
 import { expect, test } from "vitest";
 import { addressOf } from "../../src/core/paths.ts";
+import { connect } from "../../src/place/sql.ts";
 import { until } from "../../src/place/until.ts";
 import { startCluster, type TestCluster } from "../integration/support/cluster.ts";
 import { edit } from "../integration/support/edit.ts";
@@ -101,6 +102,23 @@ test("another node leads, and nothing is lost without a word", async () => {
   expect(await cluster.primary()).toBe(other(first));
   expect(await cluster.sql(other(first), "select count(*)::int as rows from import", "app")).toEqual([{ rows: 1000 }]);
   expect(JSON.stringify(await cluster.sql(other(first), read, "app"))).toContain("id[integer]:2");
+});
+
+test("another node takes the lead while `up` makes a role", async () => {
+  const nodes = [{ name: "pg-1" }, { name: "pg-2" }];
+  await using cluster = await startCluster("async", { nodes, backups: { enabled: false } });
+  const first = await cluster.primary();
+  const holder = await connect(cluster.container(first));
+  await holder.query("begin; lock pg_authid in share mode");
+  cluster.configure({ roles: [{ name: "analyst" }] });
+  const applied = cluster.up();
+  const waits = async () => (await cluster.sql(first, "select from pg_locks where not granted"))[0];
+  await until(waits, { timeout: 120_000, interval: 500, onTimeout: () => new Error("nobody makes the role") });
+  await cluster.shell(first, "patronictl switchover --force");
+  await applied;
+  await holder.end();
+  expect(await cluster.primary()).toBe(other(first));
+  expect(await cluster.sql(other(first), "select from pg_roles where rolname = 'analyst'")).toHaveLength(1);
 });
 
 test("an index whose build an edit cuts off is named before, and afterwards", async () => {

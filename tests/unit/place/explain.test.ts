@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { UserError } from "../../../src/core/userError.ts";
 import { explain } from "../../../src/place/explain.ts";
+import { ServerUnavailable } from "../../../src/place/sql.ts";
 
 const fault = (properties: object) => Object.assign(new Error("the message"), properties);
 
@@ -13,6 +14,7 @@ test.each([
     fault({ severity: "ERROR", detail: "why", hint: "how" }),
     /^PostgreSQL says: the message\n {2}Detail: why\n {2}Hint: how$/,
   ],
+  ["a server that is away", new ServerUnavailable("pg-1", "it stops"), /^pg-1: .* connections: it stops$/],
   ["a bug", fault({}), /^Error: the message\n {4}at /],
 ])("what is shown of %s", (_case, error, expected) => {
   expect(explain(error)).toMatch(expected);
