@@ -1,9 +1,12 @@
 import type { Changes, Declared } from "../core/changes/compare.ts";
 import type { ClusterPlan } from "../core/plan.ts";
+import { whyInUse } from "../databases/inUse.ts";
 import { leftBehind } from "../nodes/losses.ts";
 import { whyTooLittleMemory } from "../nodes/memory.ts";
+import { whyNotRenewed } from "../nodes/renewed.ts";
 import { whyUntried } from "../nodes/untried.ts";
 import { lackOfRoom, lostData } from "../nodes/volumes.ts";
+import { imageOf } from "../place/buildImage.ts";
 import { Connections } from "../place/sql.ts";
 import { recordedData } from "../toolchain/dataRecord.ts";
 
@@ -23,6 +26,10 @@ export async function whyNotNow(
   await using connections = new Connections();
   const untried = await whyUntried(former.plan, connections);
   if (untried) return untried;
+  const stuck = await whyNotRenewed(plan, imageOf(spec).name);
+  if (stuck) return stuck;
+  const inUse = await whyInUse(former, spec, connections);
+  if (inUse) return inUse;
   if (changes.list.some(({ cost }) => cost === "rename")) {
     const why = await leftBehind(former.spec.database, plan, connections);
     if (why) return why;

@@ -9,7 +9,8 @@ export type Built = Partial<Pick<ClusterSpec, "updated" | "databases" | "postgre
  */
 export function buildArgsOf(spec: Built) {
   const { updated, databases = [] } = spec;
-  const extensions = databases.flatMap((each) => (each.remove ? [] : each.extensions));
+  // Also those that are to go: the image changes first, and a server does not start without a library that it is to load.
+  const extensions = databases.flatMap((each) => [...each.extensions, ...(each.removedExtensions ?? [])]);
   const more = [...new Set(extensions.filter((name) => !isIncluded(spec, name)).map(packageOf))].sort();
   const version = versionOf(spec);
   return {

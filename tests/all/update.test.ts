@@ -48,3 +48,21 @@ test("newer packages reach the standbys first, and writes pause for one switchov
   expect(await data()).toEqual(kept);
   expect((await cluster.verify()).ok).toBe(true);
 });
+
+test("while a node with the new image does not follow, no other one gets that image", async () => {
+  const nodes = [{ name: "pg-1" }, { name: "pg-2" }];
+  await using cluster = await startCluster("async", { nodes, backups: { enabled: false } });
+  const leader = await cluster.primary();
+  const standby = leader === "pg-1" ? "pg-2" : "pg-1";
+  const { Id } = (await cluster.container(leader).inspect())!;
+  // An extension brings another image, sooner than newer packages do.
+  cluster.configure({ databases: [{ name: "app", extensions: ["hll"] }] });
+  const targets = ["image", "files", standby].flatMap((name) => ["--target", `**::${name}`]);
+  await cluster.pulumi("up", "--yes", "--skip-preview", ...targets);
+  await cluster.sql(leader, "alter role replicator nologin");
+  await cluster.sql(leader, "select pg_terminate_backend(pid) from pg_stat_replication");
+  const { exitCode, stderr } = await cluster.try("up", "--yes");
+  expect(stderr).toContain(`${standby} has the new image, and does not follow its leader`);
+  expect(exitCode).toBe(1);
+  expect((await cluster.container(leader).inspect())!.Id).toBe(Id);
+});

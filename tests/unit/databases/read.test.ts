@@ -61,6 +61,14 @@ test("an extension whose files only a declared one brings can't be left out, but
   ).not.toContainEqual(refused);
 });
 
+test.each([{ extensions: [{ name: "timescaledb", remove: true }] }, { extensions: ["timescaledb"], remove: true }])(
+  "the image keeps the files of an extension that is being removed: %j",
+  (removal) => {
+    const { spec } = declared({ databases: [{ name: "metrics", ...removal }] });
+    expect(buildArgsOf(spec)).toEqual({ EXTENSIONS: "timescaledb" });
+  },
+);
+
 test("a library that stood in `parameters` goes with its line", () => {
   const present = settingsOf(declared({ parameters: { shared_preload_libraries: "pg_stat_statements" } }));
   expect(keepLibraries(settingsOf(declared({})), present, [])).toEqual(settingsOf(declared({})));
