@@ -24,6 +24,7 @@ from wal import SEGMENT, History, as_lsn, histories, is_file, position, segment
 
 # No node's slot has such a name.
 SLOT = "_archive"
+DROP = f"select pg_drop_replication_slot(slot_name) from pg_replication_slots where slot_name = '{SLOT}' and not active"
 
 
 def renew_slot(cursor: Any) -> bool:
@@ -68,9 +69,22 @@ class KeptWal:
     def __init__(self, server: Any) -> None:
         self.server = server
         self.changes = 0
+        self.has_backups = True
 
     def apply(self) -> None:
         wrap(self.server, "call_nowait", self.call_and_look)
+        wrap(self.server.slots_handler, "sync_replication_slots", self.drop_and_sync)
+
+    def drop_and_sync(self, sync: Callable[[Any, Any], Any], cluster: Any, tags: Any) -> Any:
+        """Without backups, nobody moves the slot on. Patroni is then to drop it, but knows only those that were there when it looked."""
+        if cluster.config:
+            self.has_backups = any(each.get("name") == SLOT for each in cluster.config.data.get("ignore_slots", []))
+        if not self.has_backups and self.server.state == "running":
+            try:
+                self.server.slots_handler._query(DROP)
+            except Exception as error:  # a leader that stumbles here would step down
+                print(f"slot {SLOT} stays for now: {error}", flush=True)
+        return sync(cluster, tags)
 
     def call_and_look(self, call: Callable[[str], None], event: str) -> None:
         call(event)
@@ -86,6 +100,8 @@ class KeptWal:
             if not server:
                 return
             with contextlib.closing(server), server.cursor() as cursor:
+                if not self.has_backups:
+                    return
                 if renew_slot(cursor):
                     keep_all(standing(cursor))
                 if leads:

@@ -188,3 +188,23 @@ test("the repository has other WAL of the same names: that is said at once, and 
   expect(await found()).toMatchObject({ restorableSince: endedAt, damage: [] });
   await cluster.run("restore", "--in-place", "--yes");
 });
+
+test("without backups, no node keeps WAL for them; with them again, each one does", async () => {
+  const keeping = async (wanted: number) => {
+    const slot = "select from pg_replication_slots where slot_name = '_archive'";
+    const have = async () => (await Promise.all(["pg-1", "pg-2"].map((node) => cluster.sql(node, slot)))).flat();
+    const onTimeout = () => new Error(`not ${wanted} nodes keep WAL`);
+    await until(async () => (await have()).length === wanted || undefined, { ...patience, onTimeout });
+  };
+  await keeping(2);
+  cluster.configure({ backups: { enabled: false } });
+  await cluster.up();
+  await keeping(0);
+  await cluster.run("switchover");
+  await write(2);
+  await keeping(0);
+  cluster.configure({ backups: undefined });
+  await cluster.up();
+  await cluster.run("backup");
+  await keeping(2);
+});
