@@ -128,3 +128,26 @@ test("what an owner does to his database takes no rights from the cluster's tool
   }
   await cluster.run("status");
 });
+
+test("an extension with a package and a library goes only when no database needs it, and the server goes on", async () => {
+  const declared = (extension: unknown) => ({ databases: [{ name: "app", extensions: [extension] }] });
+  await using cluster = await startCluster("async", { nodes, ...declared("timescaledb") });
+  const app = await cluster.connectionString();
+  await query(app, "create view buckets as select time_bucket('1 hour', now())");
+  await cluster.sql("pg-1", "create database metrics");
+  await cluster.sql("pg-1", "create extension timescaledb", "metrics");
+  cluster.configure(declared({ name: "timescaledb", remove: true }));
+  const refusal = async () => {
+    const { exitCode, stdout, stderr } = await cluster.try("up", "--yes");
+    expect(exitCode).toBe(1);
+    return stdout + stderr;
+  };
+  expect(await refusal()).toMatch(/app needs timescaledb.*view (public\.)?buckets depends on/s);
+  await query(app, "drop view buckets");
+  const [, command] = /metrics needs timescaledb.*first: (.*)/.exec(await refusal())!;
+  await promisify(execFile)("bash", ["-c", command!]);
+  await cluster.up();
+  cluster.configure({ databases: undefined });
+  await cluster.up();
+  expect(await query(app, "select name from pg_available_extensions where name = 'timescaledb'")).toEqual([]);
+});
