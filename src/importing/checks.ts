@@ -14,7 +14,6 @@ import type { Toolbox } from "./toolbox.ts";
 export interface Source {
   /** In bytes. */
   readonly size: number;
-  readonly superuser: boolean;
   readonly extensions: readonly { readonly name: string; readonly schema: string }[];
   /** That policies name, or that may do something in the database, and their members. */
   readonly roles: readonly SourceRole[];
@@ -63,7 +62,6 @@ export async function readSource(tools: Toolbox): Promise<Source> {
   return tools.row<Source>(
     "source",
     `select pg_database_size(oid) as size,
-       (select rolsuper from pg_roles where rolname = current_user) as superuser,
        (select coalesce(json_agg(json_build_object('name', extname, 'schema', nspname) order by e.oid), '[]')
           from pg_extension e join pg_namespace n on n.oid = extnamespace where extname <> 'plpgsql') as extensions,
        (select coalesce(json_agg(r), '[]') from (${roles}) r) as roles,

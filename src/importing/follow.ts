@@ -8,6 +8,7 @@ import { lastError } from "../follow/conflicts.ts";
 import { awaitPosition, dropSubscription } from "../follow/subscription.ts";
 import { Container, isStatus } from "../place/container.ts";
 import { engineAt } from "../place/engineAt.ts";
+import { unrecorded } from "../place/sql.ts";
 import { until } from "../place/until.ts";
 import { type Conninfo, parseConninfo, renderConninfo } from "./conninfo.ts";
 import { copyOf, nameOf, removeFromSource, reopen } from "./onSource.ts";
@@ -114,9 +115,8 @@ export async function noteSource(target: Target, { name: address, files }: OpenS
     for (const [key, path] of Object.entries(paths))
       await node.run(["sh", "-c", 'umask 077; cat > "$1"', "sh", path], files[key]);
   await asSuperuser(target, async (client) => {
-    // Neither the log nor an activity view shows the password: it is a value of a statement, and not part of its text.
-    await client.query(`set log_statement = none; set log_min_duration_statement = -1; set log_min_error_statement = panic;
-      set log_duration = off; set pg_stat_statements.track = none;
+    // No activity view shows the password either: it is a value of a statement, and not part of its text.
+    await client.query(`set ${unrecorded.join("; set ")};
       create function pg_temp.subscribe(conninfo text) returns void language plpgsql as $$ begin
         execute pg_catalog.format('create subscription ${subscription} connection %L publication ${name}
           with (connect = false, slot_name = none, synchronous_commit = on, run_as_owner = true, password_required = false)', conninfo);
@@ -175,7 +175,9 @@ export const catchUp = (target: Target, session: Asker, update: (detail: string)
   awaitPosition(
     (sql) => session.ask(sql),
     nameOf(target),
-    () => lastError(target.container),
+    async () =>
+      (await lastError(target.container)) ||
+      "There was no error. A large transaction shows only once all of it has arrived: run this again.",
     30_000,
     (bytes) => update(`${Math.ceil(bytes / 1e6)} MB to go`),
   );

@@ -1,6 +1,5 @@
 import pg from "pg";
 import { UserError } from "../core/userError.ts";
-import type { Source } from "./checks.ts";
 import type { Toolbox } from "./toolbox.ts";
 
 /** A table of which the source would refuse updates once it is published, or whose changed rows the target could not find. */
@@ -120,13 +119,12 @@ interface Facts {
   readonly freeSenders: number;
   readonly standby: boolean;
   readonly user: string;
-  readonly owner: string;
-  readonly mayClose: boolean;
+  /** As SQL: who owns the database or a table, and whose rights the user lacks. */
+  readonly owners: readonly string[];
   /** Who runs the server, if that can be told. There, a superuser's rights and settings are had in other ways. */
   readonly service: keyof typeof services | null;
   /** As SQL. */
   readonly unlogged: readonly string[];
-  readonly foreign: readonly string[];
   readonly largeObjects: number;
 }
 
@@ -161,22 +159,20 @@ const serviceNames = Object.keys(services).map(pg.escapeLiteral).join(", ");
 const facts = `select current_setting('wal_level') as level, pg_is_in_recovery() as standby, quote_ident(current_user) as user,
   current_setting('max_replication_slots')::int - (select count(*) from pg_replication_slots) as "freeSlots",
   current_setting('max_wal_senders')::int - (select count(*) from pg_stat_replication) as "freeSenders",
-  (select datdba::regrole::text from pg_database where datname = current_database()) as owner,
-  (select pg_has_role(datdba, 'usage') from pg_database where datname = current_database()) as "mayClose",
+  (select coalesce(json_agg(owner::regrole::text order by owner), '[]') from (select datdba from pg_database where datname = current_database()
+     union select relowner ${ownTables}) each(owner) where not pg_has_role(owner, 'usage')) as owners,
   (select name from unnest(array[${serviceNames}]) name where current_setting(name, true) is not null limit 1) as service,
   (select coalesce(json_agg(format('%I.%I', nspname, relname)), '[]') ${ownTables} and relpersistence = 'u') as unlogged,
-  (select coalesce(json_agg(format('%I.%I', nspname, relname)), '[]') ${ownTables} and relpersistence = 'p'
-     and not pg_has_role(relowner, 'usage')) as foreign,
   (select count(*) from pg_largeobject_metadata) as "largeObjects"`;
 
 /** Throws one UserError with all that keeps the source from being followed, and what to do about each. `name`: see `publish`. */
-export async function refuseUnfollowable(tools: Toolbox, { superuser }: Source, name: string): Promise<void> {
+export async function refuseUnfollowable(tools: Toolbox, name: string): Promise<void> {
   const found = await tools.row<Facts>("source", facts);
   const refusal = found.freeSenders > 0 ? await tryToReplicate(tools) : undefined;
   // Otherwise it may not even be tried.
-  const mayPublish = !found.standby && found.mayClose && (superuser || found.foreign.length === 0);
+  const mayPublish = !found.standby && found.owners.length === 0;
   const unidentified = mayPublish ? await publish(tools, `${name}_trial`, false) : undefined;
-  const faults = faultsOf(found, superuser, { ...(refusal && { refusal }), ...(unidentified && { unidentified }) });
+  const faults = faultsOf(found, { ...(refusal && { refusal }), ...(unidentified && { unidentified }) });
   if (faults.length === 0) return;
   throw new UserError(`The source can't be followed yet. Nothing was copied, and nothing was changed there.
 ${faults.map((fault) => `- ${fault}`).join("\n")}
@@ -196,9 +192,10 @@ async function tryToReplicate(tools: Toolbox): Promise<string | undefined> {
 }
 
 /** Pure. */
-export function faultsOf(found: Facts, superuser: boolean, { refusal, unidentified = [] }: Trials = {}): string[] {
+export function faultsOf(found: Facts, { refusal, unidentified = [] }: Trials = {}): string[] {
   const service = found.service ? services[found.service] : undefined;
   const right = service?.right(found.user) ?? `alter role ${found.user} replication`;
+  const who = service ? "as its administrator" : "as a superuser";
   const faults: (string | false)[] = [
     found.standby && "It is a standby. Give the address of its primary.",
     found.level !== "logical" && `Its wal_level is ${found.level}, and has to be logical. ${service?.level ?? compose}`,
@@ -206,12 +203,9 @@ export function faultsOf(found: Facts, superuser: boolean, { refusal, unidentifi
     found.freeSenders < 2 && "It has no two free WAL senders: raise its max_wal_senders, and restart it.",
     refusal !== undefined &&
       `It does not let ${found.user} replicate: ${refusal}
-  The address has to lead to the server itself, not to a pool. For the right, ${service ? "as its administrator" : "as a superuser"}: ${right};`,
-    !found.mayClose &&
-      `Only ${found.owner} or a superuser can close it for writes at the end: use one of them in the address.`,
-    found.foreign.length > 0 &&
-      !superuser &&
-      `Only their owner or a superuser can publish ${found.foreign.join(", ")}: use one of them in the address.`,
+  The address has to lead to the server itself, not to a pool. For the right, ${who}: ${right};`,
+    found.owners.length > 0 &&
+      `It takes the rights of their owners to publish the tables, and to close the database for writes at the end. Use a user in the address who has them all, such as a superuser; or there, ${who}: grant ${found.owners.join(", ")} to ${found.user};`,
     ...identify(unidentified),
     found.unlogged.length > 0 &&
       `Changes of unlogged tables are never sent:

@@ -12,6 +12,7 @@ import {
   type Source,
 } from "./checks.ts";
 import { type Comparison, compare, listItems, sumUp } from "./compareAll.ts";
+import type { Conninfo } from "./conninfo.ts";
 import { analyze, dumpRows, restoreRows } from "./copy.ts";
 import { abandon } from "./finish.ts";
 import { findFollowed, noteSource, startRelay, stopFollowing, subscribe } from "./follow.ts";
@@ -47,9 +48,9 @@ export interface Move {
 export async function moveIn(move: Move): Promise<Comparison> {
   const { tools, target, progress } = move;
   const source = await readSource(tools);
-  await defineSource(tools, move.source.conninfo, move.source.files);
+  const address = await defineSource(tools, move.source.conninfo, move.source.files);
   await refuseUnreadable(tools);
-  if (move.follow) await refuseUnfollowable(tools, source, nameOf(target));
+  if (move.follow) await refuseUnfollowable(tools, nameOf(target));
   await refuseLackOfRoom(tools, target, source);
   await refuseLackOfLocks(tools, target);
   if (target.isNew)
@@ -68,7 +69,7 @@ export async function moveIn(move: Move): Promise<Comparison> {
   await refuseFull(target);
   if (move.follow) await refuseOthers(tools, nameOf(target));
   try {
-    const compared = await copy(move, source);
+    const compared = await copy(move, source, address);
     await (move.follow ? keepImporter : dropImporter)(target);
     return compared;
   } catch (error) {
@@ -97,10 +98,10 @@ export async function moveIn(move: Move): Promise<Comparison> {
   }
 }
 
-async function copy(move: Move, source: Source): Promise<Comparison> {
+async function copy(move: Move, source: Source, address: Conninfo): Promise<Comparison> {
   const { tools, target, follow, jobs, progress } = move;
   const name = nameOf(target);
-  const reach = follow ? await startRelay(target, move.source.conninfo) : undefined;
+  const reach = follow ? await startRelay(target, address) : undefined;
   await progress.step("Trying whether everything can be made", () => tryOut(move, source));
   if (reach) {
     await noteSource(target, move.source, reach);

@@ -123,6 +123,8 @@ export async function createImporter(
     await client.query(`${rowCount ? "" : `create role ${importer};`}
       alter role ${importer} login bypassrls password ${pg.escapeLiteral(scramVerifier(password))};
       alter role ${importer} set wal_compression = lz4;
+      alter role ${importer} set idle_session_timeout = 0;
+      alter role ${importer} set transaction_timeout = 0;
       alter role ${importer} set default_transaction_read_only = off;
       ${begins ? `alter database ${pg.escapeIdentifier(database)} set default_transaction_read_only = on;` : ""}
       comment on role ${importer} is ${begins ? pg.escapeLiteral(database) : "null"};

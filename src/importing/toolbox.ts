@@ -179,29 +179,31 @@ export function readFiles(conninfo: Conninfo): Record<string, string> {
 export const exportSnapshot = (session: Session): Promise<string> =>
   session.ask("begin isolation level repeatable read read only; select pg_export_snapshot();");
 
-/** Has a server look every two seconds whether its client is still there, also while it computes or waits. */
-const attentive = "client_connection_check_interval=2s";
-
 /**
- * Tells the toolbox how to reach the source. Where it can (PostgreSQL 14 and newer, not on Windows), it then ends by itself whatever it
- * does for an import that is gone.
+ * What not every server knows. With the first (14 and newer, not on Windows), it ends by itself whatever it does for an import that is
+ * gone, also while it computes or waits.
  */
+const newerSettings = { client_connection_check_interval: 2000, idle_session_timeout: 0, transaction_timeout: 0 };
+
+/** Tells the toolbox how to reach the source, with those of `newerSettings` that it takes. Returns that address. */
 export async function defineSource(
   tools: Toolbox,
   conninfo: Conninfo,
   files: Readonly<Record<string, string>>,
-): Promise<void> {
+): Promise<Conninfo> {
   await tools.define("source", conninfo, files);
-  const knows = await tools.text("source", `set ${attentive.replace("=", " = '")}'`).then(
-    () => true,
-    (error) => {
-      if (error instanceof UserError) return false;
-      throw error;
-    },
+  const taken = Object.entries(newerSettings).map(([name, value]) =>
+    tools.text("source", `set ${name} = ${value}`).then(
+      () => `-c ${name}=${value}`,
+      (error) => {
+        if (error instanceof UserError) return undefined;
+        throw error;
+      },
+    ),
   );
-  if (!knows) return;
-  const options = [conninfo.options, `-c ${attentive}`].filter(Boolean).join(" ");
-  await tools.define("source", { ...conninfo, options }, files);
+  const address = { ...conninfo, options: [conninfo.options, ...(await Promise.all(taken))].filter(Boolean).join(" ") };
+  await tools.define("source", address, files);
+  return address;
 }
 
 /**

@@ -39,6 +39,12 @@ const sessionOptions = Object.entries(plainSession)
 export const psqlSession = `export PGAPPNAME=postgres-cluster PGCONNECT_TIMEOUT=5 PGOPTIONS=${quoted(`${sessionOptions} -c statement_timeout=10s`)}`;
 
 /**
+ * For statements with a password, which have to be sent after these. Every kind of log has the text: that of statements, durations, errors
+ * and pgaudit, and the context of a mere warning.
+ */
+export const unrecorded = ["log_min_messages = panic", "pg_stat_statements.track = none"];
+
+/**
  * Connects as superuser `postgres` over the node's Unix socket, through an exec in its container: no superuser is
  * reachable over the network. If this process is killed, the server ends what it was doing. The caller ends the client.
  */

@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import type { DatabaseError } from "pg";
 import { UserError } from "../core/userError.ts";
 import { copier, upgrader } from "../nodes/render/patroni.ts";
+import { unrecorded } from "../place/sql.ts";
 import type { Server } from "./sides.ts";
 
 /** A row of shared.sql. */
@@ -57,8 +58,7 @@ export async function takeShared(from: Server, to: Server, end: "commit" | "roll
 
 /** No log has what passwords are checked with. */
 async function inOneGo(server: Server, end: string, work: () => Promise<void>): Promise<void> {
-  await server.rows(`begin; set local log_statement = none; set local log_min_duration_statement = -1;
-    set local log_min_error_statement = panic; set local pg_stat_statements.track = none; set local lock_timeout = '5s'`);
+  await server.rows(["begin", ...unrecorded, "lock_timeout = '5s'"].join("; set local "));
   try {
     await work();
   } catch (error) {

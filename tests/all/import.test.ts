@@ -154,6 +154,7 @@ test("a database that is written to is followed, until its clients move", async 
   const writing = write();
   const copied = await cluster.run("import", "--from", await secured(former), "--follow");
   expect(copied.stdout).toContain("all are equal");
+  for (const node of ["pg-1", "pg-2"]) expect(await cluster.container(node).logTail(10_000)).not.toContain("p@ss");
   expect((await cluster.verify()).findings.filter(({ ok }) => !ok)).toEqual([]); // it may follow for weeks
   await expect(queryIn("app", "insert into ledger default values")).rejects.toThrow(/read-only/); // not before it has all
   await client.query(`update events set note = 'changed' where what like '%7'; delete from "Sales Dept"."Order Lines" where "Id" % 10 = 0;

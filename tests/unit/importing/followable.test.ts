@@ -7,21 +7,17 @@ const followable = {
   freeSenders: 10,
   standby: false,
   user: "shop",
-  owner: "shop",
-  mayClose: true,
+  owners: [],
   service: null,
   unlogged: [],
-  foreign: [],
   largeObjects: 0,
 };
 
 test("a source that can be followed has no fault, and each fault names its way out", () => {
-  expect(faultsOf(followable, false)).toEqual([]);
-  expect(faultsOf({ ...followable, level: "replica" }, true).join()).toContain(
-    "command: postgres -c wal_level=logical",
-  );
-  expect(faultsOf({ ...followable, foreign: ["public.a"] }, true)).toEqual([]);
-  expect(faultsOf({ ...followable, foreign: ["public.a"], largeObjects: 2, standby: true }, false)).toHaveLength(3);
+  expect(faultsOf(followable)).toEqual([]);
+  expect(faultsOf({ ...followable, level: "replica" }).join()).toContain("command: postgres -c wal_level=logical");
+  expect(faultsOf({ ...followable, owners: ["a", '"B"'] }).join()).toContain('grant a, "B" to shop;');
+  expect(faultsOf({ ...followable, owners: ["a"], largeObjects: 2, standby: true })).toHaveLength(3);
 });
 
 test.each([
@@ -30,7 +26,7 @@ test.each([
   ["azure.extensions", "`wal_level` to logical", "alter role shop replication;"],
   [null, "compose file", "alter role shop replication;"],
 ] as const)("where %s is known, the way to replicate is that service's", (service, level, right) => {
-  const faults = faultsOf({ ...followable, level: "replica", service }, false, { refusal: "permission denied" });
+  const faults = faultsOf({ ...followable, level: "replica", service }, { refusal: "permission denied" });
   expect(faults).toEqual([expect.stringContaining(level), expect.stringContaining(right)]);
 });
 
@@ -43,7 +39,7 @@ test("a table whose rows can't be told apart gets a statement that lets them be"
     index: '"Log_row_id"',
   };
   const said = (changes: Partial<Unidentified>) =>
-    faultsOf(followable, true, { unidentified: [{ ...table, ...changes }] }).join();
+    faultsOf(followable, { unidentified: [{ ...table, ...changes }] }).join();
   expect(said({})).toContain('alter table public."Log" replica identity full;');
   const json = "payload (json)";
   expect(said({ incomparable: json })).toContain(
