@@ -10,6 +10,7 @@ a power cut, waits for it a moment; if it can't be had, it leaves out as many nu
 
 import contextlib
 import os
+import shutil
 import signal
 import subprocess
 import threading
@@ -115,7 +116,7 @@ def end_sooner(wait: Callable[..., Any], self: Any, seconds: float) -> Any:
     wake(self.is_running())
     promoted = wait(self, seconds)
     if promoted:
-        keep_last_file(f"{self.data_dir}/pg_wal")
+        threading.Thread(target=keep_last_file, args=(f"{self.data_dir}/pg_wal",), daemon=True).start()
     return promoted
 
 
@@ -145,4 +146,27 @@ def keep_last_file(folder: str) -> None:
         name = partial.removesuffix(".partial")
         if name != partial and not os.path.exists(f"{folder}/{name}"):
             open(f"{folder}/archive_status/{name}.done", "a", encoding="utf-8").close()
-            os.link(f"{folder}/{partial}", f"{folder}/{name}")
+            copy_file(folder, partial, name)
+
+
+def part_links(folder: str) -> None:
+    """Earlier versions gave that file its second name by a hard link. Only while no server runs."""
+    seen = set()
+    for each in list(os.scandir(folder)) if os.path.isdir(folder) else []:
+        if each.inode() in seen:
+            copy_file(folder, each.name, each.name)
+        seen.add(each.inode())
+
+
+def copy_file(folder: str, source: str, name: str) -> None:
+    """No link will do: PostgreSQL renames old files to reuse them, and would write two parts of its WAL into one."""
+    unfinished = f"{folder}/xlogtemp.copy"  # it removes what is called so after a crash
+    try:
+        shutil.copy(f"{folder}/{source}", unfinished)
+        with open(unfinished, "rb") as file:
+            os.fsync(file.fileno())
+        os.replace(unfinished, f"{folder}/{name}")
+    except OSError as error:
+        print(f"{name} is not copied: {error}", flush=True)
+        with contextlib.suppress(FileNotFoundError):
+            os.remove(unfinished)

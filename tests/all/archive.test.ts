@@ -61,6 +61,8 @@ test("after a switchover, the next primary hands over at once what the former on
       (await cluster.shell("backup", `ls ${repository}/archive/*/*/* | grep -c '^${row!.last}-' || true`)).trim() ===
         "1" || undefined;
     await until(there, { timeout: 20_000, onTimeout: () => new Error(`the repository lacks ${row!.last}`) });
+    // PostgreSQL would reuse such a file twice.
+    expect(await cluster.shell(other(primary), `find ${wal} -type f -links +1`)).toBe("");
   }
 });
 

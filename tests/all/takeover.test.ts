@@ -44,6 +44,12 @@ async function ask<Row = unknown>(connectionString: string, sql: string): Promis
 const inodes = (cluster: TestCluster, nodes: readonly string[]) =>
   Promise.all(nodes.map((node) => cluster.shell(node, "stat -c %i /var/lib/postgresql/data/PG_VERSION")));
 
+/** WAL files with two names, as format 2 has left them after each promotion. */
+const linkedWal = async (cluster: TestCluster) => {
+  const find = "find /var/lib/postgresql/data/pg_wal -type f -links +1";
+  return (await Promise.all(cluster.plan.nodes.map(({ name }) => cluster.shell(name, find)))).join("");
+};
+
 /** What a stack file may say since that commit. */
 const laterKeys = async (revision: string) => {
   if (revision === "eaf26dc") return {};
@@ -83,11 +89,16 @@ test.each(["d2f9de3", "eaf26dc"])(
     await ask(connection, "create table t as select generate_series(1, 1000) as id");
     await cluster.run("backup");
     const before = await inodes(cluster, ["no", "pg-2"]);
+    if (revision === "d2f9de3") {
+      await cluster.run("switchover");
+      await expect.poll(() => linkedWal(cluster), { timeout: 20_000 }).not.toBe("");
+    }
 
     checkOut(cluster);
     await cluster.up();
     expect(await ask(connection, "select count(*)::int from t")).toEqual([{ count: 1000 }]);
     expect(await inodes(cluster, ["no", "pg-2"])).toEqual(before);
+    expect(await linkedWal(cluster)).toBe("");
     const [{ now }] = await ask<{ now: Date }>(connection, "select clock_timestamp() as now");
     await ask(connection, "drop table t");
     await cluster.run("restore", "--in-place", "--yes", "--to", now.toISOString());

@@ -74,3 +74,17 @@ class LastFile(unittest.TestCase):
             self.assertEqual(sorted(os.listdir(f"{folder}/archive_status")), ["8A.done"])
             with open(f"{folder}/8A", encoding="utf-8") as kept, open(f"{folder}/9A", encoding="utf-8") as present:
                 self.assertEqual((kept.read(), present.read()), ("8A.partial", "9A"))
+            self.assertFalse(os.path.samefile(f"{folder}/8A", f"{folder}/8A.partial"))
+
+    def test_names_that_an_earlier_version_has_linked_get_a_file_each(self) -> None:
+        with tempfile.TemporaryDirectory() as folder:
+            with open(f"{folder}/35", "w", encoding="utf-8") as file:
+                file.write("records")
+            os.link(f"{folder}/35", f"{folder}/37")
+            promotion.part_links(folder)
+            with open(f"{folder}/37", "r+", encoding="utf-8") as file:
+                self.assertEqual(file.read(), "records")
+                file.write(" and later ones")
+            with open(f"{folder}/35", encoding="utf-8") as file:
+                self.assertEqual((file.read(), sorted(os.listdir(folder))), ("records", ["35", "37"]))
+        promotion.part_links(folder)  # a node without data
