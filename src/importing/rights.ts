@@ -1,4 +1,5 @@
 import pg from "pg";
+import { ownRoles } from "../core/read/schemas.ts";
 import { stackConfigPath } from "../core/spec.ts";
 import { asSuperuser, type Target } from "./target.ts";
 import type { Toolbox } from "./toolbox.ts";
@@ -14,7 +15,7 @@ export const formerOwner = `coalesce(
 
 /** What other roles of the source may be in the target: not those that a cluster has for itself. */
 export const isUsersRole = `not rolsuper and rolname !~ '^(pg_|postgres_cluster_)'
-  and rolname not in ('postgres', 'replicator', 'rewind', 'subscriber', 'monitor', 'backup')`;
+  and rolname not in (${ownRoles.map(pg.escapeLiteral).join(", ")})`;
 
 /** Who is who, by names as SQL. */
 interface Roles {

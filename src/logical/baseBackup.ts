@@ -3,6 +3,7 @@ import { text } from "node:stream/consumers";
 import { reach } from "../core/addresses.ts";
 import { paths } from "../core/paths.ts";
 import { planOf } from "../core/plan.ts";
+import { ownRoles } from "../core/read/schemas.ts";
 import { UserError } from "../core/userError.ts";
 import { createSlot, hasSlot } from "../follow/subscription.ts";
 import { inTransaction } from "../follow/waiting.ts";
@@ -149,8 +150,6 @@ export async function followBaseBackup(subscriber: Subscriber): Promise<void> {
   });
   if (follows) here.say(`${node}: subscribed`);
 }
-
-const ownRoles = ["postgres", "replicator", "rewind", "monitor", "subscriber"];
 
 /** Statements that make it what a copy of the schema and of the published tables ($1) would be. */
 const unpublished = `

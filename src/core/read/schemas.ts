@@ -35,8 +35,11 @@ export const port = whole(1, 65_535);
 /** Docker's and PostgreSQL's names have at most so many characters. */
 export const longestName = 63;
 
+/** The roles that a cluster has for itself. */
+export const ownRoles = ["postgres", "replicator", "rewind", "subscriber", "monitor", "backup"];
+
 const reservedNames = [
-  ...["postgres", "replicator", "rewind", "subscriber", "monitor", "backup"],
+  ...ownRoles,
   // Words with a special meaning in pg_hba.conf or for roles.
   ...["all", "none", "public", "replication", "samegroup", "samerole", "sameuser", "user"],
   ...["current_role", "current_user", "session_user"],
