@@ -17,7 +17,7 @@ import psycopg2
 from processes import signal_archiver
 from programs import Failure, read_text
 from psycopg2 import extras
-from replacing import wrap
+from replacing import with_slots, wrap
 from repository import Lead, Unreachable, addresses, archive, connect, entries, entries_since, info, read_history
 from role import connect_here
 from wal import SEGMENT, History, as_lsn, histories, is_file, position, segment
@@ -73,18 +73,14 @@ class KeptWal:
 
     def apply(self) -> None:
         wrap(self.server, "call_nowait", self.call_and_look)
-        wrap(self.server.slots_handler, "sync_replication_slots", self.drop_and_sync)
+        with_slots(self.server, f"slot {SLOT}", self.drop_needless)
 
-    def drop_and_sync(self, sync: Callable[[Any, Any], Any], cluster: Any, tags: Any) -> Any:
+    def drop_needless(self, cluster: Any) -> None:
         """Without backups, nobody moves the slot on. Patroni is then to drop it, but knows only those that were there when it looked."""
         if cluster.config:
             self.has_backups = any(each.get("name") == SLOT for each in cluster.config.data.get("ignore_slots", []))
         if not self.has_backups and self.server.state == "running":
-            try:
-                self.server.slots_handler._query(DROP)
-            except Exception as error:  # a leader that stumbles here would step down
-                print(f"slot {SLOT} stays for now: {error}", flush=True)
-        return sync(cluster, tags)
+            self.server.slots_handler._query(DROP)
 
     def call_and_look(self, call: Callable[[str], None], event: str) -> None:
         call(event)

@@ -6,6 +6,7 @@ other parameters would fail when it is needed. Here both raise, and the image's 
 
 import inspect
 import json
+import logging
 from collections.abc import Callable
 from typing import Any
 
@@ -34,6 +35,21 @@ def replace(owner: Any, name: str, new: Any) -> None:
     if callable(former) != callable(new) or callable(new) and not take_the_same(former, new):
         raise Misfit(f"{describe(owner)}.{name} is not called any more as what replaces it")
     setattr(owner, name, new)
+
+
+def with_slots(server: Any, what: str, look: Callable[[Any], None]) -> None:
+    """Whenever Patroni sees to its slots, which is every second, `look` comes first, with the cluster. It may fail, as when the server
+    is about to stop: a leader that stumbled here would step down."""
+
+    def look_and_sync(sync: Callable[[Any, Any], Any], cluster: Any, tags: Any) -> Any:
+        try:
+            look(cluster)
+        except Exception as error:
+            logging.getLogger(__name__).warning("%s: %s", what, error)
+        return sync(cluster, tags)
+
+    expect(server.slots_handler, "_query")
+    wrap(server.slots_handler, "sync_replication_slots", look_and_sync)
 
 
 def add_page(api: Any, name: str, ask: Callable[[], Any]) -> None:

@@ -5,12 +5,10 @@ for as long as the reader is away, and the slot would be lost if it led. Of node
 highest `failover_priority`: here, that is who has most copies.
 """
 
-import logging
 import time
-from collections.abc import Callable
 from typing import Any
 
-from replacing import expect, wrap
+from replacing import expect, with_slots
 
 # Seconds without a leader after which a node gives way to nobody: the other one may answer, and yet be unable to lead.
 PATIENCE = 5
@@ -35,24 +33,18 @@ class SlotCopies:
     def apply(self) -> None:
         expect(self.patroni, "tags", "failover_priority")
         expect(self.server, "_postmaster_proc")
-        expect(self.server.slots_handler, "_query")
-        wrap(self.server.slots_handler, "sync_replication_slots", self.look_and_sync)
+        with_slots(self.server, "copies of slots", self.look)
 
-    def look_and_sync(self, sync: Callable[[Any, Any], Any], cluster: Any, tags: Any) -> Any:
-        """Patroni comes here every second."""
+    def look(self, cluster: Any) -> None:
         leader = cluster.leader and cluster.leader.name
         if leader:
             self.led_at = time.monotonic()
         if leader == self.server.name:
             self.rank(0)
         elif self.server.state == "running":
-            try:
-                self.look(leader)
-            except Exception as error:  # it may be about to stop
-                logging.getLogger(__name__).info("copies of slots: %s", error)
-        return sync(cluster, tags)
+            self.count_copies(leader)
 
-    def look(self, leader: str | None) -> None:
+    def count_copies(self, leader: str | None) -> None:
         ask, process = self.server.slots_handler._query, self.server._postmaster_proc
         # A primary that restarts is a standby for a moment, too, but nobody else leads.
         if leader and process is not self.clean:

@@ -17,7 +17,7 @@ import psycopg2
 from processes import children
 from programs import read_text
 from psycopg2 import extras
-from replacing import expect, wrap
+from replacing import expect, with_slots, wrap
 from steady import steady
 
 logger = logging.getLogger(__name__)
@@ -78,18 +78,14 @@ def renew_lost_slots(server: Any) -> None:
     """A standby may have all WAL though its slot was lost, as when it caught up just in time. That slot keeps nothing ever again, and
     subscribers and consumers of changes wait for it for ever. One whose node is away stays lost: a new one would only keep more WAL."""
 
-    def renew_and_sync(sync: Callable[[Any, Any], Any], cluster: Any, tags: Any) -> Any:
+    def renew(cluster: Any) -> None:
         if server.role == "primary" and server.state == "running":
             running = [each.name.replace("-", "_") for each in cluster.members if each.state == "running"]
-            try:
-                for (slot,) in server.slots_handler._query(LOST, running):
-                    server.slots_handler._query(RENEW, slot)
-                    logger.warning("slot %s was lost, and is made anew", slot)
-            except Exception as error:  # a leader that stumbles here would step down
-                logger.warning("lost slots: %s", error)
-        return sync(cluster, tags)
+            for (slot,) in server.slots_handler._query(LOST, running):
+                server.slots_handler._query(RENEW, slot)
+                logger.warning("slot %s was lost, and is made anew", slot)
 
-    wrap(server.slots_handler, "sync_replication_slots", renew_and_sync)
+    with_slots(server, "lost slots", renew)
 
 
 # No row while it still has WAL of its own to replay.

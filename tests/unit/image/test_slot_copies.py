@@ -19,7 +19,7 @@ class Priority(unittest.TestCase):
                 cluster = mock.Mock(leader=name and mock.Mock())
                 if name:
                     cluster.leader.name = name
-                node.look_and_sync(mock.Mock(), cluster, patroni)
+                node.look(cluster)
                 found.append(patroni.tags.get("failover_priority", 1))
         return found
 
