@@ -17,6 +17,7 @@ import { trySettings } from "../nodes/trySettings.ts";
 import { containerOf } from "../place/cluster.ts";
 import { unlessSilent } from "../place/container.ts";
 import { prepareFolder } from "../place/folder.ts";
+import { imageOf } from "../place/images.ts";
 import { Connections } from "../place/sql.ts";
 import { lossesOfLeaders } from "./losses.ts";
 import { withPresentSettings } from "./present.ts";
@@ -152,8 +153,5 @@ async function isEnded(node: string, { plan }: Declared, { list }: Changes, imag
   const ending = ["network", "replace", "clone", "remove"];
   if (list.some(({ cost, nodes }) => ending.includes(cost) && (nodes.length === 0 || nodes.includes(node))))
     return true;
-  const container = containerOf(plan, node);
-  const made = (await container.inspect())?.Image;
-  const { RepoTags } = made ? await container.engine.getImage(made).inspect() : {};
-  return RepoTags?.includes(image) === false;
+  return (await imageOf(containerOf(plan, node)))?.names.includes(image) === false;
 }
