@@ -76,7 +76,10 @@ export const clientProof: Proof<Clients> = {
       attempt(),
       ...(hasStandbys ? [attempt({ port: readOnlyPort }, "standby")] : []),
       attempt({ user: "monitor", password: secrets.monitor }),
-      ...loginsOf(plan).map(({ name, database }) => attempt({ user: name, database, password: secrets.roles?.[name] })),
+      // That of a role which came with a failed `up` is not recorded: it is refused, and the next `up` mends that.
+      ...loginsOf(plan).map(({ name, database }) =>
+        attempt({ user: name, database, password: secrets.roles?.[name] ?? "unknown" }),
+      ),
       ...plan.hosts.flatMap(({ address }) => (address === entrance ? [] : [attempt({ host: address })])),
     ];
     const intruders = [

@@ -1,6 +1,7 @@
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import type { Report } from "../../src/health/finding.ts";
 import { until } from "../../src/place/until.ts";
 import { startCluster, type TestCluster } from "../integration/support/cluster.ts";
 import { environmentOfCopy } from "../integration/support/environment.ts";
@@ -143,6 +144,18 @@ test("passwords stay while a fault would keep the new ones from the outputs", pa
   await type(commandsIn(stderr)[0]!);
   await cluster.run("rotate", "--passwords");
   expect(await logIn()).toEqual([{ current_user: "app" }]);
+});
+
+test("after an up whose proof has failed, verify looks at what that has added", patience, async () => {
+  const { nodes } = cluster.plan;
+  await cluster.shell("pg-1", `psql -c "alter system set work_mem = '9MB'" -c 'select pg_reload_conf()'`);
+  cluster.configure({ nodes: [...nodes.map(({ name }) => ({ name })), { name: "pg-3" }], roles: [{ name: "late" }] });
+  expect((await cluster.try("up", "--yes")).exitCode).not.toBe(0);
+  const { findings }: Report = JSON.parse((await cluster.try("verify", "--json")).stdout);
+  expect(findings).toContainEqual(expect.objectContaining({ node: "pg-3", ok: true }));
+  expect((await follow("verify")).at(-1)).toContain("npm run up");
+  cluster.configure({ nodes: nodes.map(({ name }) => ({ name })) });
+  await cluster.up();
 });
 
 test("on one node Patroni stands still, on another one the server", patience, async () => {
