@@ -68,11 +68,10 @@ test("after a switchover, the next primary hands over at once what the former on
 
 test("a WAL file of a former timeline that the repository has already, with another end, does not wait", async () => {
   const primary = await cluster.primary();
-  const [file] = (await cluster.shell(primary, `cd ${wal}; ls 0*[0-9A-F] | grep -v history | head -1`))
-    .trim()
-    .split("\n");
-  const there = `ls ${repository}/archive/*/*/*/${file}-*`;
-  await cluster.shell("backup", there);
+  const archived = await cluster.shell("backup", `ls ${repository}/archive/*/*/*`);
+  const kept = (await cluster.shell(primary, `ls ${wal}`)).split("\n");
+  const file = kept.find((name) => /^[0-9A-F]{24}$/.test(name) && archived.includes(`${name}-`));
+  expect(file).toBeDefined();
   const rest = `printf rest | dd of=${wal}/${file} bs=1 seek=$((16 * 1024 * 1024 - 4)) conv=notrunc status=none`;
   await cluster.shell(primary, `${rest}; cd ${wal}/archive_status; rm -f ${file}.done; touch ${file}.ready`);
   await cluster.sql(primary, "select pg_switch_wal()");
