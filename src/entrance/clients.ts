@@ -4,7 +4,7 @@ import pg from "pg";
 import { clientHost } from "../core/addresses.ts";
 import { isLocal } from "../core/changes/guarantees.ts";
 import { run, runUp } from "../core/command.ts";
-import { type ClusterPlan, docker, loginsOf, withRole } from "../core/plan.ts";
+import { type ClusterPlan, docker, entranceScope, loginsOf, withRole } from "../core/plan.ts";
 import { limits } from "../health/alerts.ts";
 import { type Evidence, type NoAnswer, noAnswer, reloadOf } from "../health/evidence.ts";
 import { type Finding, fail, note, type Proof, pass } from "../health/finding.ts";
@@ -71,7 +71,7 @@ export const clientProof: Proof<Clients> = {
       const { user: who, host, port } = config;
       return { who, host, port, wanted, found: await login(plan, config) };
     };
-    const hasStandbys = plan.mode !== "logical" && plan.nodes.length > 1;
+    const hasStandbys = plan.mode !== "logical" && entranceScope(plan).nodes.length > 1;
     const logins = [
       attempt(),
       ...(hasStandbys ? [attempt({ port: readOnlyPort }, "standby")] : []),
