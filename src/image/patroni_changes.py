@@ -12,6 +12,7 @@ import time
 import certificate
 import standstill
 import succession
+from any_node import read_star, write_nodes
 from draining import hang_up, let_go, release_early
 from handover import KeptWal
 from measures import Measures
@@ -241,6 +242,8 @@ def apply(start_server):
     wrap(SyncHandler, "set_synchronous_standby_names", any_standby)
     wrap(PatroniRequest, "request", ask_quickly)
     replace(RestApiServer, "get_request", with_present_certificate)
+    wrap(ConfigHandler, "write_postgresql_conf", write_nodes)  # within the next one, which has to see the star
+    wrap(Postgresql, "synchronous_standby_names", read_star)
     wrap(ConfigHandler, "write_postgresql_conf", hold_subscribers_back)
     wrap(psycopg, "connect", in_plain_session)
     replace(Rewind, "can_rewind", property(can_rewind))
@@ -290,4 +293,5 @@ def expect_what_is_used(patroni):
     server = patroni.postgresql
     expect(server, "_cached_replica_timeline", "replication_state", "last_operation", "get_primary_timeline")
     expect(server.config, "_postgresql_conf_mtime", "_server_parameters", "primary_conninfo_params", "format_dsn")
-    expect(server.config, "_passfile_mtime")
+    expect(server.config, "_passfile_mtime", "_postgresql")
+    expect(server, "scope")
