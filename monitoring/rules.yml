@@ -86,6 +86,13 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }}: {{ $value }} of the declared standbys do not follow {{ $labels.instance }}"
           description: "what is wrong, and what to do: npm run status -- --stack {{ $labels.cluster }}"
+      - alert: PostgresSendersTaken
+        expr: postgres_cluster_wal_senders_used_ratio > 0.75
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.cluster }}: {{ $value | humanizePercentage }} of `max_wal_senders` are in use, and {{ $labels.user }} has several that read from no lasting slot; at 100 %, no standby can connect"
+          description: stop that consumer, if it connects again and again; `docker exec {{ $labels.cluster }}-{{ $labels.instance }} psql -c "select pg_terminate_backend(pid) from pg_stat_replication where usesysid = {{ $labels.oid }}"` ends its connections. If it needs them, raise `max_wal_senders` in `parameters`
       - alert: PostgresSubscriptionStands
         expr: postgres_cluster_subscription_stands_seconds > 60
         labels:
@@ -107,7 +114,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.cluster }}: clients of {{ $labels.user }} in {{ $labels.database }} have waited for {{ $value | humanizeDuration }} for a connection of {{ $labels.instance }}"
-          description: end the long transactions that `pg_stat_activity` shows, or raise `pooling.size`, and the role's `connectionLimit` if it has one
+          description: "end the long transactions that `pg_stat_activity` shows, or raise `pooling.size`, and the role's `connectionLimit` if it has one. If it shows them as `idle`, a `copy` that has failed keeps them: docs/pooling.md says what ends that"
       - alert: PostgresSlotNearLimit
         expr: postgres_cluster_slot_kept_ratio > 0.8
         labels:
@@ -157,7 +164,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.cluster }}: {{ $value | humanizePercentage }} of the transaction IDs are in use in {{ $labels.database }}; at 100 %, PostgreSQL takes no more writes"
-          description: "end what keeps autovacuum from its work: old transactions, prepared ones, and slots that nobody reads from; then `vacuum freeze` in that database"
+          description: "end what keeps autovacuum from its work: old transactions, prepared ones, and slots that nobody reads from; then `vacuum freeze` in that database, which also names a damaged table or index"
       - alert: PostgresSequenceRunsOut
         expr: postgres_cluster_sequence_used_ratio > 0.95
         labels:
@@ -290,7 +297,7 @@ groups:
           severity: info
         annotations:
           summary: "{{ $labels.cluster }}: {{ $value | humanizePercentage }} of the transaction IDs are in use in {{ $labels.database }}"
-          description: "see what keeps autovacuum from its work: old transactions, and slots that nobody reads from"
+          description: "see what keeps autovacuum from its work: old transactions, slots that nobody reads from, or a damaged table or index, which `vacuum freeze` in that database names"
       - alert: PostgresPackagesUnknown
         expr: postgres_cluster_packages_unasked_seconds > 2592000
         labels:

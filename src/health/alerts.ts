@@ -150,6 +150,14 @@ const warnings: Rules = {
     lasts: minute,
     says: "{value} of the declared standbys do not follow {instance}",
   },
+  PostgresSendersTaken: {
+    check: "senders",
+    measure: "wal_senders_used_ratio",
+    above: 0.75,
+    says: "{value} of `max_wal_senders` are in use, and {user} has several that read from no lasting slot; at 100 %, no standby can connect",
+    remedy:
+      'stop that consumer, if it connects again and again; `{exec} psql -c "select pg_terminate_backend(pid) from pg_stat_replication where usesysid = {oid}"` ends its connections. If it needs them, raise `max_wal_senders` in `parameters`',
+  },
   PostgresSubscriptionStands: {
     check: "subscription",
     measure: "subscription_stands_seconds",
@@ -172,7 +180,7 @@ const warnings: Rules = {
     lasts: minute / 2,
     says: "clients of {user} in {database} have waited for {value} for a connection of {instance}",
     remedy:
-      "end the long transactions that `pg_stat_activity` shows, or raise `pooling.size`, and the role's `connectionLimit` if it has one",
+      "end the long transactions that `pg_stat_activity` shows, or raise `pooling.size`, and the role's `connectionLimit` if it has one. If it shows them as `idle`, a `copy` that has failed keeps them: docs/pooling.md says what ends that",
   },
   PostgresSlotNearLimit: {
     check: "slot",
@@ -220,7 +228,7 @@ const warnings: Rules = {
     above: 0.75,
     says: "{value} of the transaction IDs are in use in {database}; at 100 %, PostgreSQL takes no more writes",
     remedy:
-      "end what keeps autovacuum from its work: old transactions, prepared ones, and slots that nobody reads from; then `vacuum freeze` in that database",
+      "end what keeps autovacuum from its work: old transactions, prepared ones, and slots that nobody reads from; then `vacuum freeze` in that database, which also names a damaged table or index",
   },
   PostgresSequenceRunsOut: {
     check: "sequences",
@@ -355,7 +363,8 @@ const notes: Rules = {
     measure: "transaction_ids_used_ratio",
     above: 0.5,
     says: "{value} of the transaction IDs are in use in {database}",
-    remedy: "see what keeps autovacuum from its work: old transactions, and slots that nobody reads from",
+    remedy:
+      "see what keeps autovacuum from its work: old transactions, slots that nobody reads from, or a damaged table or index, which `vacuum freeze` in that database names",
   },
   PostgresPackagesUnknown: {
     check: "packages",

@@ -40,6 +40,7 @@ MEANINGS = {
     "database_closed": "On a primary: 1 for a database with an owner of its name, if he can't log in or write there.",
     "standbys_missing": "On a primary: declared standbys that do not stream from it.",
     "replication_lag_bytes": "On a primary: WAL that a standby has not replayed yet.",
+    "wal_senders_used_ratio": "Share of the WAL senders in use, while a consumer has several that read from no lasting slot.",
     "replay_lag_seconds": "On a standby: since the last commit that it has replayed, while there is more to replay.",
     "subscription_stands_seconds": "On a subscriber: for how long no worker that applies changes has lasted, as far as was seen.",
     "slot_kept_bytes": "WAL that a slot holds back.",

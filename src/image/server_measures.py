@@ -18,6 +18,7 @@ with here as materialized (
     case when pg_is_in_recovery() then pg_last_wal_receive_lsn() else pg_current_wal_flush_lsn() end as flushed
 ), client as materialized (
   select * from pg_stat_activity where backend_type = 'client backend' and pid <> pg_backend_pid()
+), node as (select * from pg_stat_replication where usename = 'replicator' and application_name = any(%(names)s)
 ), used as materialized (select * from pg_stat_database where datname is not null and datname not like 'template_'
 ), waiter as materialized (
   select waitstart, pg_blocking_pids(pid) as holders from (
@@ -57,10 +58,15 @@ union all select 'database_closed', json_build_object('database', datname, 'how'
           and (setrole, setdatabase) <> (0, 0) order by setrole desc, setdatabase desc limit 1) as first
       where holds and to_regrole('postgres_cluster_import') is null) as closed(how, statement)
   where not standby
-union all select 'standbys_missing', '{}', greatest(0, %(standbys)s - count(*) filter (where state = 'streaming'
-    and application_name = any(%(names)s))) from here left join pg_stat_replication on true where not standby group by standby
+union all select 'standbys_missing', '{}', greatest(0, %(standbys)s - count(*) filter (where state = 'streaming'))
+  from here left join node on true where not standby group by standby
 union all select 'replication_lag_bytes', json_build_object('standby', application_name), greatest(0, flushed - replay_lsn)
-  from here, pg_stat_replication where not standby and application_name = any(%(names)s)
+  from here, node where not standby
+union all (select 'wal_senders_used_ratio', json_build_object('user', usename, 'oid', usesysid),
+    (select count(*) from pg_stat_replication) / current_setting('max_wal_senders')::float8
+  from pg_stat_replication where usename not in ('postgres', 'replicator', 'subscriber') and not starts_with(usename, 'postgres_cluster_')
+    and not exists (select from pg_replication_slots where active_pid = pid and not temporary)
+  group by usename, usesysid having count(*) > 1 order by count(*) desc limit 1)
 union all select 'replay_lag_seconds', '{}', case when flushed <= replayed then 0
     else extract(epoch from now() - pg_last_xact_replay_timestamp()) end from here where standby
 union all select 'slot_kept_bytes', json_build_object('slot', slot_name), greatest(0, flushed - restart_lsn)
@@ -114,6 +120,7 @@ ALWAYS = [
     "idle_in_transaction_seconds",
     "lock_waits_seconds",
     "prepared_transaction_seconds",
+    "wal_senders_used_ratio",
 ]
 
 
