@@ -20,6 +20,7 @@ import subprocess
 import sys
 import threading
 import time
+import urllib.error
 import uuid
 from collections.abc import Mapping
 from typing import Any
@@ -39,9 +40,9 @@ LOOK_EVERY = 0.1  # seconds
 PR_SET_TIMERSLACK = 29
 
 
-def ask(path, body):
+def ask(path, body, patience=2):
     """The etcd of this container."""
-    return call(certificate.to_ask(), ETCD, path, body, patience=2)
+    return call(certificate.to_ask(), ETCD, path, body, patience)
 
 
 # ---- The sentinel
@@ -138,6 +139,27 @@ def set_aside_damaged(answered):
     say(f"etcd does not start with its data, which is now in {DATA}.damaged: it begins anew")
 
 
+def make_room() -> None:
+    """An etcd that has reached its quota takes no write until somebody ends its alarm, also after a restart, and however little of its
+    file is in use by then. Nobody could be elected. Of several, each one sees to its own file."""
+    status = ask("maintenance/status", {})
+    if not any("NOSPACE" in each for each in status.get("errors", [])):
+        return
+    with contextlib.suppress(urllib.error.HTTPError):  # it has no history any more
+        ask("kv/compaction", {"revision": status["header"]["revision"], "physical": True}, patience=60)
+    ask("maintenance/defragment", {}, patience=60)
+    for alarm in ask("maintenance/alarm", {"action": "GET"}).get("alarms", []):
+        if alarm["alarm"] == "NOSPACE":
+            ask("maintenance/alarm", {**alarm, "action": "DEACTIVATE"})
+    say("etcd had reached its quota: its history is given up, and it takes writes again")
+
+
+def keep_room() -> None:
+    while True:
+        until_answered(make_room)
+        time.sleep(10)
+
+
 # ---- How one of several etcds finds the others. They begin together, and from then on know each other by their data. One that has none
 # any more, because its disk is new, would be refused by the others; one that is declared later would begin a cluster of its own. So
 # whoever has no data asks the others first, and has itself taken in.
@@ -202,7 +224,7 @@ def main():
 
     for each in (signal.SIGTERM, signal.SIGINT):
         signal.signal(each, stop)
-    for each in (watch_all, await_answer):
+    for each in (watch_all, await_answer, keep_room):
         threading.Thread(target=each, daemon=True).start()
     code = etcd.wait()
     if not stopped:

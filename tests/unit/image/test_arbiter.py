@@ -66,5 +66,28 @@ class Join(unittest.TestCase):
         self.assertEqual(etcd.asked, ["cluster/member/list"])
 
 
+class Quota(unittest.TestCase):
+    def asked(self, errors: list[str]) -> list[tuple[str, Any]]:
+        alarms = [{"memberID": "1", "alarm": "NOSPACE"}, {"memberID": "2", "alarm": "CORRUPT"}]
+        ask = mock.Mock(return_value={"header": {"revision": "7"}, "errors": errors, "alarms": alarms})
+        with mock.patch.object(arbiter, "ask", ask), mock.patch.object(arbiter, "say"):
+            arbiter.make_room()
+        return [each.args for each in ask.call_args_list[1:]]
+
+    def test_its_file_is_made_small_before_that_alarm_ends(self) -> None:
+        self.assertEqual(
+            self.asked(["memberID:1 alarm:NOSPACE "]),
+            [
+                ("kv/compaction", {"revision": "7", "physical": True}),
+                ("maintenance/defragment", {}),
+                ("maintenance/alarm", {"action": "GET"}),
+                ("maintenance/alarm", {"memberID": "1", "alarm": "NOSPACE", "action": "DEACTIVATE"}),
+            ],
+        )
+
+    def test_without_it_nothing_is_done(self) -> None:
+        self.assertEqual(self.asked(["etcdserver: no leader"]), [])
+
+
 if __name__ == "__main__":
     unittest.main()
