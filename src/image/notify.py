@@ -7,6 +7,7 @@ Runs on each host, and asks the containers themselves: the machine that deploys 
 import hashlib
 import http.client
 import json
+import signal
 import socket
 import sys
 import threading
@@ -94,6 +95,8 @@ class Teller:
 
 
 def main() -> None:
+    # A container's first process gets no signal that it has not asked for, and Docker would wait for two minutes.
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit())
     lasting, memory, webhook = Lasting(time.monotonic), Memory(), Webhook(time.monotonic)
     teller = Teller(memory, webhook)
     tell = lambda: metrics.render(webhook.metrics(), MEANINGS)
