@@ -23,6 +23,7 @@ import tablespaces
 from owner import read_conflict
 from programs import KEEPALIVES, Failure, follow, read_text, run, write_text
 from repository import info
+from room import NoRoom, refuse_without_room
 from wal import SEGMENT, History, position
 
 PROGRESS = "/run/postgresql/clone"
@@ -47,31 +48,16 @@ def tell(what: str) -> None:
 
 def tell_with_room(what: str) -> None:
     """While it copies: others may fill the disk meanwhile."""
-    refuse_without_room(0)
+    refuse_without_room(volume)
     tell(what)
 
 
 # ---- Before it begins
 
 
-class NoRoom(Failure):
-    def __init__(self, needed: int, reserve: int, free: int) -> None:
-        sizes = [f"{size / 10**6:.0f} MB" for size in (needed, reserve, free)]
-        super().__init__("no room for a copy: it takes {}, {} stay free for the others, and {} are free".format(*sizes))
-        self.needed = needed
-
-
-def refuse_without_room(needed: int) -> None:
-    """On a full disk nobody can lead, so a copy leaves some to those that work already."""
-    disk = shutil.disk_usage(volume)
-    reserve = min(disk.total // 20, 4 * 10**9)
-    if disk.free < needed + reserve:
-        raise NoRoom(needed, reserve, disk.free)
-
-
 def has_room(needed: int) -> bool:
     with contextlib.suppress(NoRoom):
-        refuse_without_room(needed)
+        refuse_without_room(volume, needed)
         return True
     return False
 
@@ -198,7 +184,7 @@ def make() -> dict[str, Any]:
     clear()
     renew_slot()
     needed = size_of_primary()
-    refuse_without_room(needed)
+    refuse_without_room(volume, needed)
     try:
         made = restore_backup(needed) if options.from_backup else None
     except Exception as error:

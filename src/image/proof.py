@@ -2,7 +2,6 @@
 
 import contextlib
 import json
-import os
 import re
 import shutil
 import time
@@ -10,7 +9,7 @@ from typing import Any, NamedTuple
 
 from programs import Failure, Say, execute, run
 from replay import HERE, ask, run_in_each_database, stop
-from repository import GENTLY, column, connect, info, lacks_wal, megabytes, pgbackrest, read_repository
+from repository import GENTLY, column, connect, info, lacks_wal, pgbackrest, read_repository
 from restore import copy_of, restore, unfinished
 from wal import target_timeline
 
@@ -37,9 +36,6 @@ def prove(stanza: str, say: Say, everything: bool = False) -> list[str]:
     says what is damaged there, and returns it."""
     found = info(stanza)
     *former, newest = found["backup"]
-    room, needed = shutil.disk_usage(os.path.dirname(PROOFS)).free, newest["info"]["size"]
-    if room < 1.2 * needed:
-        raise Failure(f"no room to restore it: {megabytes(needed)} are needed, and {megabytes(room)} are free")
     say("proof: marking a point in the WAL")
     marked = mark(stanza)
     pgbackrest(stanza, "check")  # returns once the WAL up to here is in the repository
@@ -77,7 +73,7 @@ def restore_copy(stanza: str, backup: dict[str, Any], marked: Marked, say: Say) 
     options = [*target, "--target-action=promote", GENTLY]
     server = None
     try:
-        server = restore(stanza, data, options, lambda what: say(f"proof: {what}"))
+        server = restore(stanza, data, backup["info"]["size"], options, lambda what: say(f"proof: {what}"))
         # Their locks would last for ever, also in the copy.
         run_in_each_database(
             "select format('rollback prepared %L', gid) from pg_prepared_xacts where database = current_database()"

@@ -10,6 +10,7 @@ import time
 
 import tablespaces
 from programs import Failure, Say, find, run, write_text
+from room import NoRoom, refuse_without_room
 from wal import position
 
 # The code where a backup is sound, but only a later one can be proven.
@@ -42,6 +43,11 @@ def replay(data: str, folder: str, say: Say) -> Server:
     server = start(data)
     seen, since = "", time.monotonic()
     while subprocess.run(["pg_isready", "--quiet", HERE]).returncode != 0:
+        try:
+            refuse_without_room(data)
+        except NoRoom:
+            stop(server)
+            raise
         ended = server.poll() is not None  # before its last words are read
         said = read_log(data)
         positions = re.findall(r"current LSN: ([0-9A-F/]+)", said)

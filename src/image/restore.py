@@ -18,6 +18,7 @@ from owner import WENT_BACK, begun_by, is_lost, read_conflict, without_former
 from programs import Failure, Say, read_text, write_text
 from replay import Server, ask, last_commit, read_log, replay, replayed, run_in_each_database, stop
 from repository import FAST, info, pgbackrest, reach, without_servers
+from room import refuse_without_room
 from wal import Timelines, position
 
 # For those who follow another server to a moment: where the repository has nothing from after it, the newest will do, and where
@@ -90,7 +91,8 @@ def restore_to_target(stanza: str, data: str, options: list[str], say: Say) -> t
     until = {name: given[name] for name in ("type", "target", "target-action") if target.stops}
     chosen = {**until, "target-timeline": wal.target_timeline(backup, target.timeline), "set": backup["label"]}
     as_options = lambda values: [*(f"--{name}={value}" for name, value in values.items()), FAST]
-    server = restore(stanza, data, as_options(chosen), say)
+    size = backup["info"]["size"]
+    server = restore(stanza, data, size, as_options(chosen), say)
     said = read_log(copy_of(data))
     if until.get("type") == "time" and (dropped := half_dropped()):
         # Recovery goes on up to the first commit after that time, and `drop database` removes its files before it commits.
@@ -100,7 +102,7 @@ def restore_to_target(stanza: str, data: str, options: list[str], say: Say) -> t
         stopped_at = replayed(said)  # of that commit, which was read and not applied
         with Archive(stanza) as archive:
             last = archive.last_before(history, position(backup["lsn"]["stop"]), stopped_at)
-        server = restore(stanza, data, as_options({**chosen, "type": "lsn", "target": wal.as_lsn(last)}), say)
+        server = restore(stanza, data, size, as_options({**chosen, "type": "lsn", "target": wal.as_lsn(last)}), say)
     reached = last_commit(said) or as_text(backup["timestamp"]["stop"])
     if newest and replayed(said) < newest.position:
         stop(server)
@@ -177,12 +179,13 @@ def as_text(at: float, zone: datetime.tzinfo | None = datetime.UTC) -> str:
     return datetime.datetime.fromtimestamp(at, zone).isoformat(" ", "seconds")
 
 
-def restore(stanza: str, data: str, options: list[str], say: Say) -> Server:
+def restore(stanza: str, data: str, size: int, options: list[str], say: Say) -> Server:
     """Into `data`, which does not exist: first beside it, so that it is never half a database. Returns
-    its server, which has ended its recovery."""
+    its server, which has ended its recovery. `size`: of the backup, in bytes."""
     copy = copy_of(data)
     shutil.rmtree(unfinished(data), ignore_errors=True)
     os.makedirs(copy, 0o700)
+    refuse_without_room(copy, size)
     say("restoring the files")
     folder = f"{unfinished(data)}/tablespaces"
     places = [f"--pg1-path={copy}", f"--tablespace-map-all={folder}"]

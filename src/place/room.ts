@@ -28,7 +28,7 @@ export async function roomOf(container: Container, path: string): Promise<Room |
   }
 }
 
-/** What a copy leaves free for those that work already; the same as in image/clone. */
+/** What a copy leaves free for those that work already; the same as in image/room.py. */
 export const reserveOf = (size: number): number => Math.min(size / 20, 4e9);
 
 /** An empty database alone has 300. */
