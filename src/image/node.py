@@ -9,12 +9,14 @@ import os
 import socket
 import subprocess
 import sys
+import threading
 
 import yaml
 from programs import UNHURRIED, be_first_process
 
 NAME = socket.gethostname()
 CONFIG = f"/etc/postgres-cluster/{NAME}"
+DATA = "/var/lib/postgresql/data"
 ALIVE = f"/run/postgres-cluster/{NAME}"
 # Where PATRONICTL_CONFIG_FILE and PGBACKREST_CONFIG_PATH lead to, which can't know the name.
 LINKS = {"/run/postgresql/patroni": CONFIG, "/run/postgresql/pgbackrest": "/etc/postgres-cluster/archive"}
@@ -46,9 +48,11 @@ if __name__ == "__main__":
     yaml.SafeLoader = yaml.CSafeLoader
     import patroni_changes
     from promotion import part_links
+    import temporary
     from standstill import prepare_data
 
-    prepare_data("/var/lib/postgresql/data")
+    prepare_data(DATA)
+    threading.Thread(target=temporary.watch, args=(DATA,), daemon=True).start()
     part_links("/var/lib/postgresql/data/pg_wal")
     patroni_changes.apply(start_server)
     sys.argv[1:] = [CONFIG]
