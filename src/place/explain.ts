@@ -1,4 +1,5 @@
 import { UserError } from "../core/userError.ts";
+import { projectDir } from "../toolchain/project.ts";
 import type { Container } from "./container.ts";
 
 /**
@@ -10,7 +11,7 @@ export function explain(error: unknown): string {
   if (error instanceof UserError) return error.message;
   // By its name: who explains an error need not load the driver.
   if ((error as Error).name === "ServerUnavailable") return (error as Error).message;
-  const { message, stack, severity, detail, hint, statusCode, json, address } = error as Error & {
+  const { message, stack, severity, detail, hint, statusCode, json, address, code, path } = error as Error & {
     /** Of `pg`. */
     severity?: string;
     detail?: string;
@@ -20,6 +21,9 @@ export function explain(error: unknown): string {
     json?: { message?: string };
     /** Of a socket that nobody listens on. */
     address?: string;
+    /** Of a file. */
+    code?: string;
+    path?: string;
   };
   if (severity !== undefined) {
     return [`PostgreSQL says: ${message}`, detail && `  Detail: ${detail}`, hint && `  Hint: ${hint}`]
@@ -27,6 +31,8 @@ export function explain(error: unknown): string {
       .join("\n");
   }
   if (address?.endsWith("docker.sock")) return `The Docker Engine does not answer: ${message}`;
+  if ((code === "EACCES" || code === "EPERM") && path?.startsWith(`${projectDir}/`))
+    return `${message}\nIf a run with sudo has made it, have the files back: sudo chown -R "$(id -u):$(id -g)" '${projectDir.replaceAll("'", "'\\''")}'`;
   return statusCode === undefined ? (stack ?? String(error)) : `Docker says: ${json?.message ?? message}`;
 }
 

@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { UserError } from "../../../src/core/userError.ts";
 import { explain } from "../../../src/place/explain.ts";
 import { ServerUnavailable } from "../../../src/place/sql.ts";
+import { projectDir } from "../../../src/toolchain/project.ts";
 
 const fault = (properties: object) => Object.assign(new Error("the message"), properties);
 
@@ -18,4 +19,13 @@ test.each([
   ["a bug", fault({}), /^Error: the message\n {4}at /],
 ])("what is shown of %s", (_case, error, expected) => {
   expect(explain(error)).toMatch(expected);
+});
+
+test("a file of the project that root has made is no bug, and the way to have it back is said", () => {
+  const path = `${projectDir}/.postgres-cluster/passphrase`;
+  const denied = Object.assign(new Error(`EACCES: permission denied, open '${path}'`), { code: "EACCES", path });
+  expect(explain(denied).split("\n")).toEqual([
+    denied.message,
+    expect.stringContaining(`chown -R "$(id -u):$(id -g)" '${projectDir}'`),
+  ]);
 });
