@@ -36,6 +36,15 @@ const inDatabases: readonly { readonly why: string; readonly query: string }[] =
         and (c.oid = published.relid or c.oid in (select relid from pg_partition_tree(published.relid)))
         and (relreplident = 'f' or exists (select from pg_index where indexrelid = pg_get_replica_identity_index(c.oid) and attnum = any(indkey)))`,
   },
+  {
+    // A valid check is made with its table, so PostgreSQL finds another name by itself.
+    why: "since version 18, a column's `not null` takes the name of these constraints; rename them, also in your migrations",
+    query: `select format('%I on %s', conname, conrelid::regclass) as name,
+        format('alter table %s rename constraint %I to %I', conrelid::regclass, conname, regexp_replace(conname, 'not_null$', 'notnull')) as remedy
+      from pg_constraint join pg_class c on c.oid = conrelid join pg_attribute on attrelid = conrelid and attnotnull
+      where conname = format('%s_%s_not_null', relname, attname) and not (contype = 'c' and convalidated)
+        and current_setting('server_version_num')::int < 180000`,
+  },
 ];
 
 /** What keeps these nodes from being followed, each with what to do. */
