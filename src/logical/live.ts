@@ -73,10 +73,11 @@ const proof: Proof<Found | undefined> = {
   judge(found, { plan }) {
     if (found === undefined) return [];
     const { unwritable, unpublished, withObjects, subscribers, largeRow } = found;
+    const publish = `${runUp(plan)}; if the table was renamed or dropped, edit \`publications\` first`;
     if (largeRow) return [fail("subscription", largeRow.problem, largeRow.remedy, largeRow.node)];
     return [
       ...unwritable.map((problem) => fail("publications", problem, "see its hint", plan.logical!.publisher)),
-      ...unpublished.map((table) => fail("tables", `${table} is not published`, runUp(plan), plan.logical!.publisher)),
+      ...unpublished.map((table) => fail("tables", `${table} is not published`, publish, plan.logical!.publisher)),
       ...withObjects.map((table) => ({
         ...pass("large objects", `${table} refers to large objects, which are not replicated`, plan.logical!.publisher),
         remedy: "keep their content in the table, as text or bytea, if subscribers are to have it",

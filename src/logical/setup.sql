@@ -4,6 +4,10 @@
 -- policies there are, and can do no more than the owner otherwise. It logs in by the cluster's certificate only.
 do $$ begin create role subscriber; exception when duplicate_object then null; end $$;
 alter role subscriber login replication bypassrls;
+-- Time-outs are meant for applications. A large table or transaction would be cut off at each attempt.
+alter role subscriber set statement_timeout = 0;
+alter role subscriber set transaction_timeout = 0;
+alter role subscriber set idle_in_transaction_session_timeout = 0;
 grant pg_read_all_data, pg_write_all_data, OWNER to subscriber;
 
 -- All of it is the superuser's, who runs what is in it.
