@@ -71,8 +71,8 @@ export async function init(folder: string, stack: string): Promise<number> {
     mkdirSync(dirname(file), { recursive: true });
     writeFileSync(file, text);
   }
-  const { dependencies = {} } = JSON.parse(read("package.json")!);
-  if (!(packageJson.name in dependencies)) {
+  const { dependencies, devDependencies } = JSON.parse(read("package.json")!);
+  if (!(packageJson.name in { ...dependencies, ...devDependencies })) {
     const code = await inCharge(
       spawn("npm", ["install", "--no-audit", "--no-fund", source()], { cwd: folder, stdio: ["ignore", 2, 2] }),
     );

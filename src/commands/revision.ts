@@ -8,13 +8,14 @@ import { changedTexts, isRefused, type Review } from "../core/changes/review.ts"
 import type { ClusterPlan } from "../core/plan.ts";
 import { UserError } from "../core/userError.ts";
 import { hashImage } from "../place/buildImage.ts";
-import { ifThere, projectDir } from "../toolchain/project.ts";
+import { ifThere, packageDir } from "../toolchain/project.ts";
 import { CommandError, runCommand } from "../toolchain/run.ts";
 import { stacksIn } from "../toolchain/stack.ts";
 
-/** Where the code is that says what is declared, and what it makes of that: now, and up to commit d2f9de3. */
+/** Where the code is that says what is declared, and what it makes of that: now, in the installed package, and up to commit d2f9de3. */
 const layouts = [
   { image: "src/image", code: ["src/core/read/fromFile.ts", "src/core/planCluster.ts", "components/containers.ts"] },
+  { image: "src/image", code: ["src/core/read/fromFile.js", "src/core/planCluster.js", "components/containers.js"] },
   { image: "image", code: ["model/read/fromFile.ts", "model/plan.ts", "components/containers.ts"] },
 ] as const;
 const layoutOf = (folder: string) => layouts.find(({ code }) => code.every((file) => existsSync(join(folder, file))));
@@ -59,7 +60,7 @@ export async function reviewStacks(former: string, present: string, stack?: stri
 async function reviewStack(former: string, present: string, stack: string): Promise<Review> {
   const declared = async (folder: string, codeFolder: string) => {
     if (!stacksIn(folder).includes(stack)) return undefined;
-    return declaredIn(folder, stack, layoutOf(codeFolder) ? codeFolder : projectDir).catch((error) => {
+    return declaredIn(folder, stack, layoutOf(codeFolder) ? codeFolder : packageDir).catch((error) => {
       if (error instanceof UserError) return error;
       throw error;
     });

@@ -90,7 +90,8 @@ async function install(stamp) {
  * The Node that runs TypeScript: the one in node_modules if there is one for this platform, else this one if it can.
  */
 function chooseNode() {
-  const bundled = join(modules, ".bin", "node");
+  // Not by its link in .bin, which pnpm does not make here.
+  const bundled = join(modules, `node-${process.platform}-${process.arch}`, "bin", "node");
   if (existsSync(bundled)) return bundled;
   const [major, minor] = process.versions.node.split(".").map(Number);
   if (major > 22 || (major === 22 && minor >= 18)) return process.execPath;

@@ -87,6 +87,9 @@ test("installed from git, it is compiled, and needs no folder of its own", async
     const preview = `eval "$(npx postgres-cluster env --stack ${name})"; pulumi preview --stack ${name}`;
     expect(await folder.shell(preview)).toMatch(/\d+ to create/);
   }
+  await folder.shell("git init -q; git add configs; git -c user.name=a -c user.email=a@example.com commit -qm first");
+  folder.edit(`configs/Pulumi.${name}.yaml`, ["max_connections: 200", "max_connections: 300"]);
+  expect(await folder.shell("npx postgres-cluster preview --against HEAD")).toContain("max_connections = 300");
 });
 
 test("a program of one's own: two clusters in a stack, and a container that uses one", async () => {
