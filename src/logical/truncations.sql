@@ -1,7 +1,8 @@
 -- PostgreSQL sends no `truncate` of a single partition of a table that is published by its root, and no event trigger hears of one. So
 -- each partition has a trigger. OWNER stands for the role that owns the database.
 
--- On the publisher: gives it to the partitions of published tables that lack it.
+-- On the publisher: gives it to the partitions of published tables that lack it. As one of PostgreSQL's own, it is in no dump, which could
+-- be loaded nowhere else, and tools that compare schemas do not drop it.
 create or replace function postgres_cluster.watch_partitions() returns void language plpgsql security definer set search_path = '' as $$
 declare target regclass;
 begin
@@ -14,6 +15,7 @@ begin
     execute format('create or replace trigger postgres_cluster_truncate after truncate on %s
                       execute function postgres_cluster.send_truncate()', target);
   end loop;
+  update pg_trigger set tgisinternal = true where tgfoid = 'postgres_cluster.send_truncate'::regproc and not tgisinternal;
 end $$;
 
 create or replace function postgres_cluster.send_truncate() returns trigger language plpgsql security definer set search_path = '' as $$

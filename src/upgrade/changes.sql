@@ -165,7 +165,8 @@ end $$;
 -- Null if it is about nothing that lasts.
 create function upgrade.what_was_made(tag text, written text) returns text language sql as $$
   select upgrade.repeatable(tag, written, array_agg(objid order by objsubid)) from pg_event_trigger_ddl_commands()
-   where coalesce(object_identity, '') !~ '\m(pg_temp(_\d+)?|repack)\.|^repack_trigger ' and coalesce(written, '') !~ '\mrepack_trigger$'
+   where coalesce(object_identity, '') !~ '\m(pg_temp(_\d+)?|repack)\.|^(repack_trigger|postgres_cluster_truncate) '
+     and coalesce(written, '') !~ '\mrepack_trigger$'
      and not upgrade.grants_on_temporary(tag, written)
   having count(*) > 0 or tag ~ '^ALTER (PUBLICATION|EXTENSION)'
 $$;

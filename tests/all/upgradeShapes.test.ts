@@ -23,6 +23,7 @@ test(
     const strings = await outputOf(cluster, "subscriberConnectionStrings");
     const subscriber: string = JSON.parse(strings)["pg-2"];
     await query(subscriber, "create table own (id serial primary key)");
+    await query(publisher, "create table parts (id int primary key) partition by list (id)");
     await using witness = await Witness.start({ connectionString: publisher, clients: 2, rate: 20 });
     await cluster.run("upgrade", "--to", "18");
     for (const [n, step, version] of [
@@ -34,6 +35,8 @@ test(
         publisher,
         `alter table item add c${n} timestamptz default now(); insert into item values (${n}); create table t${n} as select 1 as id`,
       );
+      await query(publisher, `create table part${n} partition of parts for values in (${n})`);
+      await query(publisher, "insert into parts values (1); truncate part1");
       await query(subscriber, "insert into own default values");
       // It ends with a comparison of all published rows.
       expect((await cluster.run("upgrade", step)).stdout).not.toMatch(/copied again|: subscribed/);
