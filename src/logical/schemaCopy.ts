@@ -4,7 +4,7 @@ import pg, { type Client } from "pg";
 import type { ClusterPlan } from "../core/plan.ts";
 import { UserError } from "../core/userError.ts";
 import { createMissingRoles } from "../follow/subscription.ts";
-import { inTransaction } from "../follow/waiting.ts";
+import { inTransaction, lockPatience, patiently } from "../follow/waiting.ts";
 import type { Container } from "../place/container.ts";
 import { withConnection } from "../place/sql.ts";
 import { ThrowAwayContainer } from "../place/throwAway.ts";
@@ -36,8 +36,19 @@ export async function copySchema({ plan, container, node, here, publisher }: Sub
 Save what you need of it. Then let it begin anew: ${container.typed("rm -f")}; ${container.typed("volume rm")}-data; and run \`up\`.`);
   }
   await createMissingRoles(here.client, await rolesOf(publisher.client));
-  await container.run(["bash", "-c", copyScript, "copy", publisherConninfo(plan), plan.database, id, plan.owner]);
+  await container.run(["bash", "-c", copyScript, "copy", publisherConninfo(plan), plan.database, id]);
   here.say(`${node}: has the publisher's schema`);
+}
+
+/** Statements run with the rights of the database's owner, so he gets what the publisher's other roles own, where those are names alone. */
+export async function takeOver({ plan, here, publisher }: Subscriber): Promise<void> {
+  const { rows } = await here.client.query(
+    `select distinct format('reassign owned by %I to %I', rolname, $2::text) as statement from pg_roles r join pg_shdepend on refobjid = r.oid
+      where deptype = 'o' and dbid = (select oid from pg_database where datname = current_database()) and not (rolcanlogin or rolsuper)
+        and not exists (select from pg_auth_members where roleid = r.oid) and rolname = any($1) and rolname <> $2`,
+    [await rolesOf(publisher.client), plan.owner],
+  );
+  for (const { statement } of rows) await patiently(here, () => here.client.query(statement), lockPatience);
 }
 
 export async function rolesOf(client: Client): Promise<readonly string[]> {
@@ -53,14 +64,6 @@ export const dumpSchema = `pg_dump -d "$1" \${SNAPSHOT:+"--snapshot=$SNAPSHOT"} 
 pg_restore --list schema > all
 grep -Ev ' EVENT TRIGGER | TRIGGER .* postgres_cluster_truncate ' all > list
 pg_restore --use-list=list -f - schema`;
-
-/**
- * For psql, with the variable `owner`. Later statements run with that role's rights, so it gets what the publisher's other roles own:
- * here they are names alone, which can't log in.
- */
-export const takeOver = `select distinct format('reassign owned by %I to %I', rolname, :'owner') from pg_roles r join pg_shdepend on refobjid = r.oid
-  where deptype = 'o' and dbid = (select oid from pg_database where datname = current_database()) and not (rolcanlogin or rolsuper)
-    and not exists (select from pg_auth_members where roleid = r.oid) and rolname <> :'owner' \\gexec`;
 
 /**
  * What was run as a statement before is part of the schema already, so it is recorded but not run. Both are of one moment, since
@@ -84,15 +87,12 @@ PSQL
   echo "set postgres_cluster.running = 'on';" # partitions that are made here are no news
   cat schema.sql
   echo 'reset all;'
-  cat <<'SQL'
-${takeOver}
-SQL
   echo 'alter table postgres_cluster.statements disable trigger run;'
   echo '\\copy postgres_cluster.statements from statements'
   echo 'alter table postgres_cluster.statements enable always trigger run;'
   echo "insert into postgres_cluster.origin values ('$3');"
 } > all.sql
-PGOPTIONS="$PGOPTIONS -c event_triggers=off" psql -X -q -1 -v ON_ERROR_STOP=1 -v owner="$4" -d "$2" -f all.sql > /dev/null`;
+PGOPTIONS="$PGOPTIONS -c event_triggers=off" psql -X -q -1 -v ON_ERROR_STOP=1 -d "$2" -f all.sql > /dev/null`;
 
 /** Runs the schema changes that came while it had no slot. Its copies are outdated: they could be in the way, and are made anew. */
 export async function catchUpSchema({ plan, here, publisher }: Subscriber): Promise<void> {

@@ -186,7 +186,8 @@ export async function mendTables(
     await createMissingRoles(here.client, await rolesOf(publisher.client));
     const { rows } = await here.client.query(lackingSchemas, [missing]);
     for (const { make } of rows) await inTransaction(here, () => runAs(here.client, plan.owner, make));
-    await container.run(["bash", "-c", makeTables, plan.database, publisherConninfo(plan), plan.owner, ...patterns]);
+    await container.run(["bash", "-c", makeTables, plan.database, publisherConninfo(plan), ...patterns]);
+    await takeOver(subscriber);
   }
   const differences = await findTwice(() => findDifferences(publisher.client, here.client, published), settle);
   if (differences.length > 0) {
@@ -224,9 +225,5 @@ const lackingSchemas = `select distinct format('create schema %I', part[1]) as m
 
 const makeTables = `set -euo pipefail
 export PGOPTIONS="-c search_path="
-{
-  pg_dump -d "$1" --schema-only --no-publications "\${@:3}"
-  cat <<'SQL'
-${takeOver}
-SQL
-} | PGOPTIONS="$PGOPTIONS -c event_triggers=off" psql -X -q -1 -v ON_ERROR_STOP=1 -v owner="$2" -d "$0" -o /dev/null`;
+pg_dump -d "$1" --schema-only --no-publications "\${@:2}" |
+  PGOPTIONS="$PGOPTIONS -c event_triggers=off" psql -X -q -1 -v ON_ERROR_STOP=1 -d "$0" -o /dev/null`;

@@ -4,7 +4,7 @@ import { conflictsIn, lastError, sqlName } from "../follow/conflicts.ts";
 import { awaitPosition, createSlot, dropSubscription, hasSlot } from "../follow/subscription.ts";
 import { inTransaction, patiently } from "../follow/waiting.ts";
 import { ownPublication } from "./publications.ts";
-import { catchUpSchema, copySchema } from "./schemaCopy.ts";
+import { catchUpSchema, copySchema, takeOver } from "./schemaCopy.ts";
 import { mendTables } from "./structure.ts";
 import { publisherConninfo, type Subscriber, subscriptionName } from "./subscriber.ts";
 import {
@@ -20,6 +20,7 @@ import {
 /** Brings one subscriber to what is declared, and copies what it lacks: the schema, and the rows of single tables. */
 export async function convergeSubscriber(subscriber: Subscriber): Promise<void> {
   await copySchema(subscriber);
+  await takeOver(subscriber);
   const name = subscriptionName(subscriber.node);
   if (!(await followsSlot(subscriber))) await subscribe(subscriber);
   await setPublicationsRead(subscriber);

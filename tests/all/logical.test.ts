@@ -222,12 +222,21 @@ test("migrations: a single partition is truncated, a schema is another role's, a
   await asApplication("delete from tenants where id = 1");
   expect(await stack.faults()).toEqual([]);
   expect(await stack.onSubscriber("table kept.parts")).toEqual([{ id: 1 }]);
+  const dump = await stack.cluster.container("pg-1").run(["pg_dump", "--schema=kept", "app"]);
+  expect(dump).toContain("kept.high");
+  expect(dump).not.toContain("postgres_cluster.");
 
   await stack.onPublisher("create role keeper; grant keeper to app");
   await asApplication(`drop schema kept cascade; create schema kept authorization keeper;
     create table kept.things (id int primary key); insert into kept.things values (1)`);
   expect(await stack.faults()).toEqual([]);
   expect(await stack.onSubscriber("table kept.things")).toEqual([{ id: 1 }]);
+
+  // As a subscriber of an earlier version has it.
+  await stack.onSubscriber("alter table kept.things owner to keeper");
+  await stack.cluster.up();
+  await asApplication("alter table kept.things add size int; insert into kept.things values (2, 2)");
+  expect(await stack.faults()).toEqual([]);
 });
 
 test("a function that an index calls never runs as superuser, whatever is done to its table", async () => {
