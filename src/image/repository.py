@@ -9,6 +9,7 @@ import re
 import tempfile
 import time
 import urllib.parse
+import uuid
 from typing import Any, NamedTuple
 
 from programs import UNHURRIED, Failure, execute, read_text, run, write_text
@@ -144,7 +145,23 @@ def ask_bucket(method: str, path: str, more: dict[str, str]) -> tuple[int, str]:
     return int(done.stdout[-3:]), f"*** Path/Query ***:\n{method} /{place}\n{done.stdout}"
 
 
+def refuses_links() -> bool:
+    """Whether the repository is a folder that takes no symbolic link, as on many shares."""
+    how = configured()
+    if "repo1-s3-bucket" in how:
+        return False
+    link = f"{how['repo1-path']}/owner/{uuid.uuid4()}"
+    try:
+        os.symlink(".", link)
+    except OSError:
+        return True
+    os.remove(link)
+    return False
+
+
 def pgbackrest(stanza: str, command: str, *options: str, **how: Any) -> str:
+    if command in ("backup", "expire") and refuses_links():
+        options = (*options, "--repo1-type=cifs")  # or each would fail at its end, where it makes the link `latest`
     try:
         return run("pgbackrest", command, f"--stanza={stanza}", *options, **how)
     except Failure as failure:
