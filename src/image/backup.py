@@ -390,7 +390,10 @@ def main(command: str = "serve", *arguments: str) -> None:
     elif command == "renew":
         note(f"{arguments[0]}.renewed", by="up")
     elif command == "own":
-        owner.claim(*arguments, force=True)
+        (stanza,) = arguments
+        owner.claim(stanza, force=True)
+        if noted(stanza).get("code") in ("other cluster", "other folder"):
+            note(stanza)  # so that the next attempt comes at once
     elif command == "flush":
         repository.flush(*arguments)
     elif command == "restore":

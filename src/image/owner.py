@@ -73,13 +73,13 @@ def sign_for(stanza: str, force: bool) -> None:
         hold_off(stanza)
         raise Failure("the repository belongs to another cluster of this name, which uses it", "other cluster")
     place, former = noted("place"), json.loads(read_text(PLACE, absent="{}"))
-    if not force and not sign and is_replaced(former, place):
+    if not force and is_replaced(former, place, sign):
         raise Failure(
-            f"{place['folder']} is another folder than before, without this cluster's backups", "other folder"
+            f"{place['folder']} is another folder than before, without this cluster's newest backups", "other folder"
         )
-    if sign.get("cluster") != own or sign["at"] < now - SIGN:
+    if sign.get("cluster") != own or sign["at"] < now - SIGN or sign.get("inode") != place.get("inode"):
         try:
-            write_note("owner", stanza, {"cluster": own, "at": int(now)})
+            write_note("owner", stanza, {"cluster": own, "at": int(now), "inode": place.get("inode")})
         except OSError as error:
             # A full repository stays its owner's, who alone may make room there, and says if that fails.
             if error.errno != errno.ENOSPC or sign.get("cluster") != own:
@@ -88,9 +88,12 @@ def sign_for(stanza: str, force: bool) -> None:
         write_text(PLACE, json.dumps(place))
 
 
-def is_replaced(former: Mapping[str, Any], place: Mapping[str, Any]) -> bool:
-    """Whether another folder has the same path, as a mount point has without its disk. One that was emptied is still the same."""
-    return bool(place.get("folder")) and former.get("folder") == place["folder"] and former != place
+def is_replaced(former: Mapping[str, Any], place: Mapping[str, Any], sign: Mapping[str, Any]) -> bool:
+    """Whether another folder has the same path, as a mount point has without its disk: an empty one, or with what was there before a
+    move. One that was emptied is still the same, and so is a copy of the last one, or a share that has another inode each time."""
+    if not place.get("folder") or former.get("folder") != place["folder"] or former == place:
+        return False
+    return not sign or sign.get("inode") not in (None, former["inode"])
 
 
 # ---- Another past: the cluster went back to an older state by itself, with the snapshot of a running machine, or while the repository

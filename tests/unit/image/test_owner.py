@@ -29,7 +29,13 @@ class Owner(unittest.TestCase):
             ({}, share, False),
         ]:
             with self.subTest(former=former, place=place):
-                self.assertEqual(is_replaced(former, place), expected)
+                self.assertEqual(is_replaced(former, place, {}), expected)
+
+    def test_a_copy_of_the_last_folder_is_taken_but_not_what_a_move_has_left_below_the_mount_point(self) -> None:
+        former, place = {"folder": "/mnt/nas", "inode": 2}, {"folder": "/mnt/nas", "inode": 917}
+        for written_in, expected in [({"inode": 2}, False), ({"inode": 917}, True), ({}, False)]:
+            with self.subTest(written_in=written_in):
+                self.assertEqual(is_replaced(former, place, {"cluster": "own", "at": 1, **written_in}), expected)
 
 
 if __name__ == "__main__":
