@@ -47,13 +47,13 @@ if __name__ == "__main__":
     # Patroni's list of PostgreSQL's parameters takes a quarter of its start, unless C reads it.
     yaml.SafeLoader = yaml.CSafeLoader
     import patroni_changes
-    from promotion import part_links
     import temporary
+    from promotion import part_links
     from standstill import prepare_data
 
     prepare_data(DATA)
+    part_links(f"{DATA}/pg_wal")
     threading.Thread(target=temporary.watch, args=(DATA,), daemon=True).start()
-    part_links("/var/lib/postgresql/data/pg_wal")
     patroni_changes.apply(start_server)
     sys.argv[1:] = [CONFIG]
     from patroni.__main__ import main
