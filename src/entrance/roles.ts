@@ -117,7 +117,9 @@ export async function ensureRoles(
     // It marks a point in the WAL.
     "grant execute on function pg_create_restore_point(text) to backup",
   ]);
-  await keepSuperuser(client, mend);
+  await keepSettings(client, "postgres", superuserSettings, mend);
+  // A standby asks for the slots that it copies only every half a minute, and begins anew if that session has ended.
+  await keepSettings(client, "replicator", ["idle_session_timeout=0"], mend);
   const { rowCount } = await client.query("select from pg_database where datname = $1", [owner]);
   if (rowCount === 0) {
     const name = pg.escapeIdentifier(owner);
@@ -135,14 +137,15 @@ export async function ensureRoles(
  */
 const superuserSettings = ["role=none", "statement_timeout=0", "transaction_timeout=0"];
 
-async function keepSuperuser(client: Client, mend: Mend): Promise<void> {
+async function keepSettings(client: Client, role: string, settings: readonly string[], mend: Mend): Promise<void> {
   const { rows } = await client.query<{ setconfig: string[] }>(
-    "select setconfig from pg_db_role_setting where setrole = 'postgres'::regrole and setdatabase = 0",
+    "select setconfig from pg_db_role_setting where setrole = to_regrole($1) and setdatabase = 0",
+    [role],
   );
-  const lacking = superuserSettings.filter((each) => !rows[0]?.setconfig.includes(each));
+  const lacking = settings.filter((each) => !rows[0]?.setconfig.includes(each));
   if (lacking.length === 0) return;
-  const statements = lacking.map((each) => `alter role postgres set ${each}`);
-  await mend(`role postgres: ${lacking.join(", ")}`, () => inOne(client, statements));
+  const statements = lacking.map((each) => `alter role ${role} set ${each}`);
+  await mend(`role ${role}: ${lacking.join(", ")}`, () => inOne(client, statements));
 }
 
 /** Many an administrator revokes this right from everybody but a database's owner. Passes over what is not there, or half dropped. */

@@ -3,7 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import Docker from "dockerode";
 import pg from "pg";
 import { expect, test } from "vitest";
-import { addressOf } from "../../src/core/paths.ts";
+import { addressOf, paths } from "../../src/core/paths.ts";
 import { connect } from "../../src/place/sql.ts";
 import { until } from "../../src/place/until.ts";
 import { startCluster, type TestCluster } from "../integration/support/cluster.ts";
@@ -152,6 +152,9 @@ test("a backup takes longer than clients may", async () => {
   await cluster.sql("pg-1", "create table orders as select generate_series(1, 100000) as id", "app");
   const { exitCode, stderr } = await cluster.try("backup", "--full");
   expect(exitCode, stderr).toBe(0);
+  // As this role, standbys keep a session for their copies of slots.
+  const limit = `psql -XAt 'dbname=postgres user=replicator host=pg-1.cluster.internal sslcert=${paths.certificate} sslkey=${paths.certificate}' -c 'show idle_session_timeout'`;
+  expect((await cluster.shell("pg-1", limit)).trim()).toBe("0");
 });
 
 test("nobody gets an empty database in place of his data", async () => {
