@@ -61,7 +61,11 @@ export function examineSlots(evidence: Evidence, scope: ScopePlan): Finding[] {
     return pass("slot", held, node);
   });
   const declared = scope.follows ? [] : examineDeclared(evidence, scope, primary);
-  return [...found, ...declared, ...examineLeftBehind(evidence, scope)];
+  // Of a declared one that the primary has, it was said already who lacks a copy, and why.
+  const said = slots
+    .map(({ name }) => name)
+    .filter((name) => evidence.plan.slots.some((slot) => slot.name === name && !slot.remove));
+  return [...found, ...declared, ...examineLeftBehind(evidence, scope, said)];
 }
 
 const dropSlot = ({ plan }: Evidence, name: string, primary: string): string =>
@@ -105,15 +109,21 @@ function examineDeclared(evidence: Evidence, scope: ScopePlan, primary: string |
     });
     if (lacking.length === 0) return [];
     const what = `no copy of slot ${name} yet: if this node led, its reader would miss changes`;
-    return lacking.map((node) => ({ ...pass("slot", what, node), remedy: "it comes as soon as the reader reads on" }));
+    const remedyOn = (node: string) =>
+      serverOf(evidence, node)?.slots.some((slot) => slot.name === name && slot.copied === false)
+        ? `a slot of its own has that name, and may hold up other copies, too. Have the reader come to \`port\`, and give that one up, with what is unread in it: ${dropSlot(evidence, name, node)}`
+        : "it comes as soon as the reader reads on";
+    return lacking.map((node) => ({ ...pass("slot", what, node), remedy: remedyOn(node) }));
   });
 }
 
-/** Slots of a former primary that it did not hand over. They keep old rows of the catalogue on all nodes. */
-function examineLeftBehind(evidence: Evidence, scope: ScopePlan): Finding[] {
+/** Slots that a former primary did not hand over, or that were made on a standby. They keep old rows of the catalogue on all nodes. */
+function examineLeftBehind(evidence: Evidence, scope: ScopePlan, said: readonly string[]): Finding[] {
   return scope.nodes.flatMap((node) => {
     const server = serverOf(evidence, node);
-    const left = server?.standby ? server.slots.filter(({ copied, active }) => copied === false && !active) : [];
+    const left = server?.standby
+      ? server.slots.filter(({ name, copied, active }) => copied === false && !active && !said.includes(name))
+      : [];
     const what = (name: string) =>
       `nobody reads from slot ${name}, which only this standby has; it keeps dead rows on the primary`;
     return left.map(({ name }) => ({

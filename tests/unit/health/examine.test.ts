@@ -227,6 +227,16 @@ test("a declared slot is missed on the primary, and its copies on standbys are",
   ]);
 });
 
+test("a standby's own slot is in the way of the copy of a declared one", () => {
+  const slots = [{ name: "cdc", plugin: "pgoutput", database: "app", remove: false }];
+  const own = { slots: [{ name: "cdc", status: "reserved", active: false, kept: 0, left: null, copied: false }] };
+  const found = examine(evidenceOf({ ...planOf("{ number: 1 }"), slots }, { "pg-1": own, "pg-2": own }));
+  expect(found.filter(({ remedy }) => remedy !== undefined)).toMatchObject([
+    { node: "pg-2", remedy: expect.stringMatching(/^a slot of its own .*pg-2 .*pg_drop_replication_slot\('cdc'\)/) },
+    { node: "pg-3", remedy: "it comes as soon as the reader reads on" },
+  ]);
+});
+
 test("a primary that has no connection left still leads", () => {
   const evidence = evidenceOf(planOf("{ number: 1 }"));
   const silent = { noAnswer: "sorry, too many clients already", server: "full" as const };
