@@ -238,7 +238,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.cluster }}: the webhook of `notify` has not taken a message for {{ $value | humanizeDuration }}: {{ $labels.reason }}"
-          description: correct its address in the stack file, or in `notifyUrl`, and `up` tries it; otherwise it is tried again every few minutes
+          description: correct its address in the stack file, or in `notifyUrl`, and `up` tries it; otherwise it is tried again every few minutes. A container posts there, for which `localhost` is not the Docker host
       - alert: PostgresCrashesForMemory
         expr: postgres_cluster_memory_kills_recent > 1
         labels:

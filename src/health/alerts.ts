@@ -300,7 +300,7 @@ const warnings: Rules = {
     above: 5,
     says: "the webhook of `notify` has not taken a message for {value}: {reason}",
     remedy:
-      "correct its address in the stack file, or in `notifyUrl`, and `up` tries it; otherwise it is tried again every few minutes",
+      "correct its address in the stack file, or in `notifyUrl`, and `up` tries it; otherwise it is tried again every few minutes. A container posts there, for which `localhost` is not the Docker host",
   },
   PostgresCrashesForMemory: {
     check: "crashes",
