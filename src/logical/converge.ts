@@ -10,7 +10,7 @@ import type { LogicalSpec } from "./keys.ts";
 import { findLargeRow } from "./largeRows.ts";
 import { asDeclared, setPublications } from "./publications.ts";
 import { setUp, tryChanges } from "./schemaCopy.ts";
-import { applyFile, authorOf, readSchemaFiles, runDeferred, type SchemaFile } from "./schemaFiles.ts";
+import { applyFile, authorOf, isSameFile, readSchemaFiles, runDeferred, type SchemaFile } from "./schemaFiles.ts";
 import {
   onPrimary,
   publicationsOf,
@@ -100,8 +100,8 @@ async function converge(
 async function newFiles(publisher: Client, files: readonly SchemaFile[]): Promise<readonly SchemaFile[]> {
   const { rows } = await publisher.query("select path, sha256 from postgres_cluster.files");
   const applied = new Map(rows.map(({ path, sha256 }) => [path, sha256]));
-  for (const [index, { path, sha256 }] of files.entries()) {
-    if (applied.has(path) && applied.get(path) !== sha256) {
+  for (const [index, { path, text }] of files.entries()) {
+    if (applied.has(path) && !isSameFile(text, applied.get(path))) {
       throw new UserError(`schema[${index}] = ${path}: it was applied before, and has been edited since. An applied file stays as it is:
 restore it (git log -- configs/${path}), and put the change into a new file.`);
     }

@@ -15,6 +15,12 @@ function readSchemaFile(path: string, index: number): string {
   }
 }
 
+/** Whether a file with this text is the one that had this hash, also if git has given it other line endings in this checkout. */
+export function isSameFile(text: string, sha256: string): boolean {
+  const forms = [text, ...["\n", "\r\n"].map((ending) => text.replaceAll(/\r?\n/g, ending))];
+  return forms.some((form) => hash("sha256", form) === sha256);
+}
+
 /** One line for each file, so that an edited one is seen. */
 export function hashSchema(paths: readonly string[]): string {
   return paths.map((path, index) => `${path} ${hash("sha256", readSchemaFile(path, index)).slice(0, 16)}`).join("\n");
@@ -23,7 +29,7 @@ export function hashSchema(paths: readonly string[]): string {
 /** A file of `schema`, split as PostgreSQL reads it. */
 export interface SchemaFile {
   readonly path: string;
-  readonly sha256: string;
+  readonly text: string;
   readonly parts: readonly Part[];
 }
 
@@ -48,7 +54,7 @@ export async function readSchemaFiles(paths: readonly string[]): Promise<readonl
     try {
       return {
         path,
-        sha256: hash("sha256", text),
+        text,
         parts: partsOf(sql, sql.trim() === "" ? [] : (parseSync(sql).stmts ?? [])),
       };
     } catch (error) {
@@ -122,9 +128,10 @@ export async function authorOf(client: Client, owner: string): Promise<Author> {
 export async function applyFile(
   client: Client,
   author: Author,
-  { path, sha256, parts }: SchemaFile,
+  { path, text, parts }: SchemaFile,
   { trial = false } = {},
 ): Promise<void> {
+  const sha256 = hash("sha256", text);
   await client.query("insert into postgres_cluster.files (path, sha256) values ($1, $2)", [path, sha256]);
   const record = (sql: string) =>
     `insert into postgres_cluster.statements (file, sql) values (${pg.escapeLiteral(path)}, ${pg.escapeLiteral(sql)})`;
