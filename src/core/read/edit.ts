@@ -1,4 +1,4 @@
-import { isMap, isScalar, isSeq, parseDocument, type Scalar, stringify, type YAMLMap, type YAMLSeq } from "yaml";
+import { isMap, isScalar, isSeq, parseDocument, type Scalar, stringify, visit, type YAMLMap, type YAMLSeq } from "yaml";
 import { projectName, stackConfigPath } from "../spec.ts";
 import { UserError } from "../userError.ts";
 
@@ -85,8 +85,25 @@ export function addNodes(
   return replaced(edited, [to, to], entries.map((entry) => `\n${indentation}- ${entry}`).join(""));
 }
 
+/** What refers to an anchor in one of these nodes is written out. */
+function withoutAliasesTo(stack: string, text: string, names: readonly string[]): string {
+  const leaving = (nodesAt(stack, text).items as YAMLMap[]).filter((node) => names.includes(String(node.get("name"))));
+  const document = parseDocument(text, { merge: true });
+  const edits: [range: readonly number[], by: string][] = [];
+  visit(document, {
+    Alias(_, alias) {
+      const value = alias.resolve(document)!;
+      const [at] = value.range!;
+      if (!leaving.some(({ range }) => range![0] <= at && at < range![1])) return;
+      edits.push([alias.range!, JSON.stringify(value.toJS(document))]);
+    },
+  });
+  return edits.reduceRight((former, [range, by]) => replaced(former, range, by), text);
+}
+
 /** The text without these nodes. */
-export function removeNodes(stack: string, text: string, names: readonly string[]): string {
+export function removeNodes(stack: string, written: string, names: readonly string[]): string {
+  const text = withoutAliasesTo(stack, written, names);
   const { items, flow } = nodesAt(stack, text);
   return (items as YAMLMap[]).reduceRight((former, item) => {
     const [from, to] = item.range!;

@@ -1,7 +1,7 @@
 import { isUtf8 } from "node:buffer";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { parseDocument, type ScalarTag } from "yaml";
+import { parseDocument, type ScalarTag, visit } from "yaml";
 import { type ClusterSpec, projectName, stackConfigPath } from "../spec.ts";
 import { UserError } from "../userError.ts";
 import { isMapping } from "./faults.ts";
@@ -39,6 +39,14 @@ export function parseStackFile(stack: string, text: string): RawStack {
   const document = parseDocument(text, { merge: true, customTags: (tags) => [goInteger, ...tags] });
   const [error] = document.errors;
   if (error) throw new UserError(`${stackConfigPath(stack)}: ${error.message}`);
+  visit(document, {
+    Alias(_, alias) {
+      if (alias.resolve(document)) return;
+      throw new UserError(
+        `${stackConfigPath(stack)}: there is no &${alias.source} above *${alias.source}. If it was in a node that is gone, move it to the first place that uses it.`,
+      );
+    },
+  });
   const root: unknown = document.toJS();
   const all = isMapping(root) && isMapping(root.config) ? root.config : {};
   const prefix = `${projectName}:`;

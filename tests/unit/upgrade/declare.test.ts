@@ -81,3 +81,24 @@ test("nodes with 18 can follow as many databases as they have workers", () => {
     "12",
   ]);
 });
+
+describe("an anchor in a node that goes", () => {
+  const text = `config:
+  postgres-cluster:mode: async
+  postgres-cluster:nodes:
+    - name: pg-1
+      resources: &small
+        memory: 512MB
+  postgres-cluster:resources: { <<: *small, cpus: 2 } # of new nodes
+`;
+
+  test("is written out where it is still used", () => {
+    const done = withoutOthers("s", withVersion("s", withOthers("s", text, 18, []), 18));
+    expect(done).toContain('{ <<: {"memory":"512MB"}, cpus: 2 } # of new nodes');
+    expect(specOf("s", done).nodes).toEqual([{ ...specOf("s", text).nodes[0], name: "pg-2" }]);
+  });
+
+  test("is named if somebody has removed it", () => {
+    expect(() => specOf("s", text.replace(" &small", ""))).toThrow("Pulumi.s.yaml: there is no &small above *small");
+  });
+});
