@@ -4,11 +4,13 @@ import type { ClusterPlan } from "../core/plan.ts";
 import { UserError } from "../core/userError.ts";
 import { type Conflict, conflictsIn, copyAgain, noWorker, psql, remedyFor, wordsOf } from "../follow/conflicts.ts";
 import { awaitPosition, hasSlot } from "../follow/subscription.ts";
+import { type Blocker, blockers } from "../follow/waiting.ts";
 import { type NoAnswer, noAnswer } from "../health/evidence.ts";
 import { type Finding, fail, type Proof, pass } from "../health/finding.ts";
 import type { Live } from "../health/live.ts";
 import type { Container } from "../place/container.ts";
 import type { Connections } from "../place/sql.ts";
+import { until } from "../place/until.ts";
 import { compareTables, type TableComparison } from "./compareRows.ts";
 import type { LogicalSpec } from "./keys.ts";
 import { findLargeRow, type LargeRow } from "./largeRows.ts";
@@ -33,6 +35,8 @@ interface SubscriberState {
   readonly container: Container;
   readonly state: "follows" | "is not subscribed" | "is switched off" | "has no slot" | "copies" | "stands still";
   readonly conflict?: Conflict | undefined;
+  /** Those on the subscriber for whose locks it waits. */
+  readonly inTheWay?: readonly Blocker[];
   readonly flaws: readonly Flaw[];
   readonly tables: readonly TableComparison[];
 }
@@ -136,7 +140,10 @@ function examineSubscriber(plan: ClusterPlan, node: string, connections: Connect
         const conflicts = conflictsIn(await container.logTail(200)).filter(
           ({ message }) => fails || noWorker.test(message),
         );
-        return found(stands ? "stands still" : "copies", conflicts.at(-1));
+        const conflict = conflicts.at(-1);
+        const mayWait = stands && (conflict === undefined || /lock timeout/.test(conflict.message));
+        const inTheWay = mayWait ? await findInTheWay(subscriber) : [];
+        return { ...found(stands ? "stands still" : "copies", conflict), inTheWay };
       }
       const place = { node, publications: publicationsOf(plan.logical!, node), slot, publisher, subscriber };
       const flaws = await findFlaws(place);
@@ -146,13 +153,32 @@ function examineSubscriber(plan: ClusterPlan, node: string, connections: Connect
   );
 }
 
+/** A worker with a schema change waits only for a second at a time, and the next one begins a little later. */
+async function findInTheWay(subscriber: Client): Promise<readonly Blocker[]> {
+  const query = blockers("array(select unnest(pg_blocking_pids(pid)) from pg_stat_subscription)");
+  const nobody = new Error("nobody is in the way");
+  const look = async () => {
+    const { rows } = await subscriber.query<Blocker>(query);
+    return rows.length > 0 ? rows : undefined;
+  };
+  return until(look, { timeout: standstill, onTimeout: () => nobody }).catch((error) => {
+    if (error === nobody) return [];
+    throw error;
+  });
+}
+
 function judgeSubscriber(
   plan: ClusterPlan,
-  { node, container, state, conflict, flaws, tables }: SubscriberState,
+  { node, container, state, conflict, inTheWay = [], flaws, tables }: SubscriberState,
 ): Finding[] {
   if (state === "is switched off") {
     const enable = psql(container, plan, `alter subscription ${subscriptionName(node)} enable`);
     return [fail("subscription", state, enable, node)];
+  }
+  if (inTheWay.length > 0) {
+    const [who, end] = (["who", "end"] as const).map((key) => inTheWay.map((each) => each[key]).join("; "));
+    const remedy = `it goes on by itself when that has ended. This ends it now: ${psql(container, plan, end!)}`;
+    return [fail("subscription", `${state}: it waits for ${who}`, remedy, node)];
   }
   if (state === "copies" || state === "stands still") {
     const why = conflict ? `: ${wordsOf(conflict)}` : "";
