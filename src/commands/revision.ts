@@ -107,7 +107,7 @@ async function declaredIn(folder: string, stack: string, codeFolder: string): Pr
   };
   const schema = (spec.logical?.schema ?? []).map((path: string) => {
     const text = ifThere(() => readFileSync(join(folder, "configs", path), "utf8"));
-    return [path, text && hash("sha256", text)];
+    return [path, text && hash("sha256", text.replaceAll("\r\n", "\n"))];
   });
   return {
     spec,
