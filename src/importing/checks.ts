@@ -6,6 +6,7 @@ import { formatBytes } from "../core/units.ts";
 import { UserError } from "../core/userError.ts";
 import { createMissingRoles } from "../follow/subscription.ts";
 import { reserveOf, roomOf } from "../place/room.ts";
+import { ownTables } from "./followable.ts";
 import { formerOwner, isUsersRole } from "./rights.ts";
 import { asSuperuser, type Target } from "./target.ts";
 import type { Toolbox } from "./toolbox.ts";
@@ -14,6 +15,7 @@ import type { Toolbox } from "./toolbox.ts";
 export interface Source {
   /** In bytes. */
   readonly size: number;
+  readonly isStandby: boolean;
   readonly extensions: readonly { readonly name: string; readonly schema: string }[];
   /** That policies name, or that may do something in the database, and their members. */
   readonly roles: readonly SourceRole[];
@@ -61,7 +63,7 @@ export async function readSource(tools: Toolbox): Promise<Source> {
     throw new NewerSource(Math.floor(first.number / 10_000), newest);
   return tools.row<Source>(
     "source",
-    `select pg_database_size(oid) as size,
+    `select pg_database_size(oid) as size, pg_is_in_recovery() as "isStandby",
        (select coalesce(json_agg(json_build_object('name', extname, 'schema', nspname) order by e.oid), '[]')
           from pg_extension e join pg_namespace n on n.oid = extnamespace where extname <> 'plpgsql') as extensions,
        (select coalesce(json_agg(r), '[]') from (${roles}) r) as roles,
@@ -151,6 +153,24 @@ export async function refuseUnreadable(tools: Toolbox): Promise<void> {
   throw new UserError(`The user of the address may not read ${some.map(({ name }) => name).join(", ")}${found.length > some.length ? ", and more" : ""} on the source. Nothing was changed.
 Give one who may, such as their owner. What a provider keeps there for itself can be left out of a dump, which is then imported:
   pg_dump -Fc -f own.dump ${some.map(({ name, option }) => `${option}=${quoted(name)}`).join(" ")} …`);
+}
+
+/** For a source that is a standby: throws a UserError if it has tables whose rows only its primary has. */
+export async function refuseUnloggedOfStandby(tools: Toolbox): Promise<void> {
+  const found = await tools.rows<{ name: string }>(
+    "source",
+    `select format('%I.%I', nspname, relname) as name ${ownTables} and relpersistence = 'u' order by 1 limit 20`,
+  );
+  if (found.length === 0) return;
+  throw new UserError(`The source is a standby, which lacks the rows of unlogged tables: ${found.map(({ name }) => name).join(", ")}. Nothing was changed.
+Give the address of its primary. Or import a dump, in which they are empty: pg_dump -Fc -f old.dump --no-unlogged-table-data …`);
+}
+
+/** Pure. With what to do, if a standby may have ended a session of the import, such as the one that keeps its snapshot. */
+export function withAdviceForStandby(error: unknown): unknown {
+  if (!(error instanceof UserError && /conflict with recovery|snapshot|connection/.test(error.message))) return error;
+  return new UserError(`${error.message}
+The source is a standby, which ends sessions that keep it from following its primary. Give the primary's address, or set \`max_standby_streaming_delay = -1\` on the standby meanwhile, which then falls behind. Then import again.`);
 }
 
 /** Makes extensions as superuser, where their objects were. */

@@ -8,8 +8,10 @@ import {
   readSource,
   refuseLackOfLocks,
   refuseLackOfRoom,
+  refuseUnloggedOfStandby,
   refuseUnreadable,
   type Source,
+  withAdviceForStandby,
 } from "./checks.ts";
 import { type Comparison, compare, listItems, sumUp } from "./compareAll.ts";
 import type { Conninfo } from "./conninfo.ts";
@@ -51,6 +53,7 @@ export async function moveIn(move: Move): Promise<Comparison> {
   const address = await defineSource(tools, move.source.conninfo, move.source.files);
   await refuseUnreadable(tools);
   if (move.follow) await refuseUnfollowable(tools, nameOf(target));
+  if (source.isStandby) await refuseUnloggedOfStandby(tools);
   await refuseLackOfRoom(tools, target, source);
   await refuseLackOfLocks(tools, target);
   if (target.isNew)
@@ -94,7 +97,7 @@ export async function moveIn(move: Move): Promise<Comparison> {
         ? "What was copied is removed again."
         : `What was copied is not removed yet, which the same command does, or --abandon: ${left}`,
     );
-    throw error;
+    throw source.isStandby ? withAdviceForStandby(error) : error;
   }
 }
 

@@ -132,6 +132,7 @@ export function judge(found: readonly Fault[], remedies: readonly Remedy[], targ
       ...more,
       ...adviseSource(remedies),
       ...adviseWrappers(faults, target),
+      ...adviseArrays(lines.join("\n")),
       ...(faults.some(({ message }) =>
         /could not open .*(dictionary|affix|stop-word|synonym|thesaurus) file/.test(message),
       )
@@ -142,6 +143,24 @@ export function judge(found: readonly Fault[], remedies: readonly Remedy[], targ
       ...(faults.some(({ code }) => /^08/.test(code)) ? [noConnection] : []),
     ].join("\n"),
   );
+}
+
+/** Pure. `said`: PostgreSQL's errors. The advice holds for both versions, so that the source stays in use. */
+export function adviseArrays(said: string): string[] {
+  const calls = [
+    ...said.matchAll(/function (array_(?:append|prepend|cat|remove|replace))(\(any[a-z, ]+\)) does not exist/g),
+  ];
+  const statements = calls.map(([, name, types]) => {
+    const values = types!.split(",").map((_, index) => `$${index + 1}`);
+    return `  create function public.former_${name}${types} returns anyarray language sql immutable parallel safe as 'select pg_catalog.${name}(${values.join(", ")})';`;
+  });
+  if (statements.length === 0) return [];
+  return [
+    "Since PostgreSQL 14, these functions take other types. On the source, make one that fits every version:",
+    ...new Set(statements),
+    "Then repeat the definition of each such aggregate there, as `create or replace aggregate`, with that function in place of PostgreSQL's. What uses it stays as it is.",
+    "If all that is left is a dump: in its text (pg_restore -f old.sql), write anycompatiblearray for anyarray, and anycompatible for anyelement, wherever such an aggregate is named.",
+  ];
 }
 
 const noLocale =

@@ -19,6 +19,7 @@ import {
   unknownLocales,
 } from "./dumpText.ts";
 import { filledDatabases } from "./filled.ts";
+import { adviseArrays } from "./rehearsal.ts";
 import type { Target } from "./target.ts";
 import type { Toolbox } from "./toolbox.ts";
 
@@ -66,7 +67,7 @@ export async function serveDump(
     : `psql -Xq -v ON_ERROR_STOP=1 -U ${user} -d import -o /dev/null -f ${given}`;
   await tools.run(`${load} && rm -rf ${given}`).catch((error: UserError) => {
     throw new UserError(`The dump can't be loaded. Nothing was copied. PostgreSQL says:
-${error.message}`);
+${[error.message, ...adviseArrays(error.message)].join("\n")}`);
   });
   // A superuser needs no rights, and policies don't hold for him: what they have in the dump would not count.
   await forEach((role) => `alter role ${role} nosuperuser`);

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { differencesOf, type Names, thingsIn } from "../../../src/importing/differences.ts";
-import { faultsIn, judge, remediesFor } from "../../../src/importing/rehearsal.ts";
+import { adviseArrays, faultsIn, judge, remediesFor } from "../../../src/importing/rehearsal.ts";
 import { translateGrants } from "../../../src/importing/rights.ts";
 
 const thing = (name: string, type: string, schema: string, owner: string, text: string) =>
@@ -118,4 +118,13 @@ test("what is refused is told at once, with what helps", () => {
     "docker exec pg-1 psql -d app -c 'grant usage on foreign data wrapper postgres_fdw to app'",
   );
   expect(() => judged(error(8, "F0000", 'could not open dictionary file "x.dict"'))).toThrow("german_stem");
+});
+
+test("aggregates from before PostgreSQL 14 get one function that fits both versions", () => {
+  const lacking = (call: string) => `ERROR:  function ${call} does not exist\n`;
+  const advice = adviseArrays(lacking("array_append(anyarray, anyelement)").repeat(2));
+  expect(advice.filter((line) => line.startsWith("  "))).toEqual([
+    "  create function public.former_array_append(anyarray, anyelement) returns anyarray language sql immutable parallel safe as 'select pg_catalog.array_append($1, $2)';",
+  ]);
+  expect(adviseArrays(lacking("array_append(text, integer)"))).toEqual([]);
 });
