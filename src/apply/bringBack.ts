@@ -5,7 +5,7 @@ import type { HostSpec } from "../core/spec.ts";
 import { UserError } from "../core/userError.ts";
 import { askArbiter, cutOff } from "../nodes/arbiter.ts";
 import { endMaintenance } from "../nodes/patroni.ts";
-import { containerOf, engineOf, whySilent } from "../place/cluster.ts";
+import { containerOf, engineOf, silentHosts, whySilent } from "../place/cluster.ts";
 import { isStatus, unlessSilent } from "../place/container.ts";
 import { engineAt } from "../place/engineAt.ts";
 import { explain } from "../place/explain.ts";
@@ -49,6 +49,27 @@ export async function heal(
   return [];
 }
 
+/** For a preview: what `heal` would refuse about ports and addresses; undefined if nothing. */
+export async function whyUnusable(plan: ClusterPlan): Promise<string | undefined> {
+  const away = await silentHosts(plan);
+  try {
+    for (const host of plan.hosts.filter(({ name }) => !away.has(name))) {
+      const here = plan.containers.filter((each) => each.host === host.name);
+      const found = await Promise.all(here.map(({ name }) => containerOf(plan, name).inspect()));
+      await refuseUnusable(plan, host, found.flatMap(heldBy));
+    }
+    return undefined;
+  } catch (error) {
+    if (error instanceof UserError) return error.message;
+    throw error;
+  }
+}
+
+function heldBy(info: Docker.ContainerInspectInfo | undefined): readonly PortBinding[] {
+  const bindings: Record<string, PortBinding[]> = info?.State.Running ? (info.HostConfig.PortBindings ?? {}) : {};
+  return Object.values(bindings).flat();
+}
+
 /**
  * Where most hosts have got other addresses while their containers ran, no node reaches another one, and none would take up its new files.
  * Those are stopped: they can't start again, and so are made anew.
@@ -60,8 +81,7 @@ async function stopStranded(plan: ClusterPlan, say: (line: string) => void) {
     const running = here.map(async ({ name }) => {
       const container = containerOf(plan, name);
       const info = await container.inspect().catch(unlessSilent);
-      const bindings: Record<string, PortBinding[]> = info?.State.Running ? (info.HostConfig.PortBindings ?? {}) : {};
-      const former = Object.values(bindings).flatMap((all) => all.map(({ HostIp }) => HostIp));
+      const former = heldBy(info).map(({ HostIp }) => HostIp);
       const known = [host.address, plan.publishAddress, "127.0.0.1", "0.0.0.0", ""];
       return { container, image: info?.Image, former: former.filter((address) => !known.includes(address)) };
     });
@@ -105,10 +125,7 @@ async function healHost(
   const there = found.flatMap(({ name, info }) =>
     info ? [{ name, info, aliases: planOf(plan, name).aliases, handle: docker.getContainer(info.Id) }] : [],
   );
-  const held = there.flatMap(({ info }) => {
-    const bindings: Record<string, PortBinding[]> = info.State.Running ? (info.HostConfig.PortBindings ?? {}) : {};
-    return Object.values(bindings).flat();
-  });
+  const held = there.flatMap(({ info }) => heldBy(info));
   await refuseUnusable(plan, host, held);
   const networks = await docker.listNetworks({ filters: { name: [plan.network] } });
   const id = networks.find(({ Name }) => Name === plan.network)?.Id;

@@ -1,3 +1,4 @@
+import { whyUnusable } from "../apply/bringBack.ts";
 import { foresee, lookedAt, sayDifferences, warningsOf } from "../apply/first.ts";
 import { presentLeaders } from "../apply/present.ts";
 import { whyLost } from "../apply/refusals.ts";
@@ -17,6 +18,7 @@ import { run } from "../core/command.ts";
 import type { ClusterPlan } from "../core/plan.ts";
 import { planCluster } from "../core/planCluster.ts";
 import { loadSpecFromFile } from "../core/read/fromFile.ts";
+import { isFormat0 } from "../former/format0.ts";
 import { describeNewer } from "../health/containers.ts";
 import { imageOf } from "../place/buildImage.ts";
 import { Connections } from "../place/sql.ts";
@@ -90,7 +92,8 @@ export async function preview({ stack, format, diff, rest }: PreviewOptions): Pr
     changes,
     texts: [...(lines.length > 0 ? [{ name: "resources", lines }] : []), ...now],
     ...(note && { note }),
-    refusal: foreseen.refusal,
+    // In format 0, other containers have the ports until they are taken over.
+    refusal: foreseen.refusal ?? (isFormat0(resources) ? undefined : await whyUnusable(plan)),
   };
   return print([review], format);
 }

@@ -102,7 +102,7 @@ async function refuseTakenBy(engine: Docker, stack: string, ports: readonly Port
 
 function refuseTaken({ key, external: port, address }: PortPlan, by = ""): never {
   throw new UserError(
-    `Port ${port} is taken on ${address}${by}. Set postgres-cluster:${key} to a free one. Nothing was changed.`,
+    `Port ${port} is taken on ${address}${by}. End what has it, or set postgres-cluster:${key} to a free one. Nothing was changed.`,
   );
 }
 
