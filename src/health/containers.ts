@@ -59,7 +59,11 @@ export function examineContainers({ plan, containers, servers }: Evidence): Find
       const awake = `if it stays so: \`${docker(plan, "restart -t 10", name)}\`. Until then, ${log}`;
       if (server.noAnswer.includes("timeout expired")) return found(server.noAnswer, awake);
       const anew = `its log says why: \`${docker(plan, "logs --tail 50", name)}\`. If its data is damaged, clone it anew: ${cloneAnew(plan, name)}`;
-      return found(server.noAnswer, primaryOf({ servers }, scopeOf(plan, name)) ? anew : log);
+      // A container keeps the mount that has failed, and a clone would go there, too.
+      const disk = server.noAnswer.includes("Input/output error")
+        ? `its disk gives errors: \`${docker(plan, "stop", name)}\`, mend or mount the disk again, then ${runUp(plan)}. If it still does not start, `
+        : "";
+      return found(server.noAnswer, disk + (primaryOf({ servers }, scopeOf(plan, name)) ? anew : log));
     }
     return pass("container", "runs", name);
   });

@@ -51,7 +51,8 @@ export function complaintsIn(log: string): string[] {
   const lines = log.split("\n");
   const found = new Map<string, string[]>();
   for (const [index, line] of lines.entries()) {
-    const [, what] = /((?:FATAL|PANIC): .*|clone: no .*|\bNo space left on device.*)/.exec(line) ?? [];
+    const [, what] =
+      /((?:FATAL|PANIC): .*|clone: no .*|\b(?:No space left on device|Input\/output error).*)/.exec(line) ?? [];
     if (what === undefined || everyday.test(what) || ofSession.test(line)) continue;
     const hint = lines.slice(index + 1, index + 3).filter((each) => /(?:HINT|DETAIL): /.test(each));
     found.delete(what); // the last time counts

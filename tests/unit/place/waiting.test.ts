@@ -33,6 +33,8 @@ test("a log's reason is found among what comes after it, once, and without what 
   const full =
     '2026-12-20 10:04:02.100 UTC [41] PANIC:  could not write to file "pg_wal/xlogtemp.41": No space left on device';
   expect(complaintsIn([...attempt, full, "the end"].join("\n"))).toEqual([...attempt.slice(0, 2), full]);
+  const broken = "OSError: [Errno 5] Input/output error: '/var/lib/postgresql/data/standby.signal'";
+  expect(complaintsIn([broken, "the end", broken].join("\n"))).toEqual([broken]);
   expect(complaintsIn("2026-12-20 10:04:03,020 INFO: no action. I am (pg-1), the leader")).toEqual([]);
 });
 
