@@ -2,6 +2,7 @@ import type * as docker from "@pulumi/docker";
 import * as pulumi from "@pulumi/pulumi";
 import { planCluster } from "../src/core/planCluster.ts";
 import { loadSpec } from "../src/core/read/fromPulumi.ts";
+import { provideCaFile } from "../src/entrance/caFile.ts";
 import { Credentials } from "../src/entrance/credentials.ts";
 import type { ClusterArgs } from "./args.ts";
 import { converge } from "./convergence.ts";
@@ -54,8 +55,14 @@ export class PostgresCluster extends pulumi.ComponentResource {
     const containers = rollOut(whole, places, volumes, files);
     const proof = converge(whole, places[0]!, credentials, { files: [...files.values()], containers });
 
+    // The proof writes this file only if it runs, which it need not do for a fresh checkout.
+    const proven = pulumi.all([proof.stdout, credentials.caCertificate]).apply(([said, caCertificate]) => {
+      provideCaFile(whole.plan.stack, caCertificate);
+      return said;
+    });
+
     // Its environment holds secrets, so Pulumi takes its output for one; it holds none.
-    return outputsOf(whole, credentials, places[0]!.network.name, pulumi.unsecret(proof.stdout));
+    return outputsOf(whole, credentials, places[0]!.network.name, pulumi.unsecret(proven));
   }
 
   /** Asks no Docker Engine, and leaves a cluster of the same name alone. */

@@ -103,7 +103,11 @@ test("a program of one's own: two clusters in a stack, and a container that uses
   const pulumi = (command: string) => folder.shell(`eval "$(npx postgres-cluster env)"; pulumi ${command}`);
   await pulumi(`stack init ${name}`);
   expect(await pulumi(`up --yes --skip-preview --stack ${name}`)).toContain("replication works");
+  // As in a fresh checkout.
+  const caFile = `.postgres-cluster/${name}-orders/ca.crt`;
+  const trusted = await folder.shell(`cat ${caFile}; rm ${caFile}`);
   expect(await pulumi(`preview --stack ${name}`)).toMatch(/\d+ unchanged/);
+  expect(await folder.shell(`cat ${caFile}`)).toBe(trusted);
 
   // One of them gets another parent.
   const parent = 'const parent = new pulumi.ComponentResource("my:index:Shop", "shop");\n';

@@ -12,6 +12,7 @@ vi.mock("../../components/isMocked.ts", () => ({ isMocked: () => false }));
 vi.mock("../../components/lookFirst.ts", () => ({ lookFirst: async () => "" }));
 vi.mock("../../src/toolchain/sameEngine.ts", () => ({ engineInUse: async () => "ENGINE (host)" }));
 vi.mock("../../src/place/cluster.ts", async (original) => ({ ...(await original<object>()), hasNodes: async () => true }));
+vi.mock("../../src/entrance/caFile.ts", async (original) => ({ ...(await original<object>()), provideCaFile: () => {} }));
 vi.mock("../../src/place/images.ts", async (original) => ({
   ...(await original<object>()),
   keptImage: async () => undefined,
