@@ -1,4 +1,5 @@
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
 import Docker from "dockerode";
 import pg from "pg";
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -116,6 +117,24 @@ test("a conflict and a difference are found, and their remedies run as printed",
   expect(await follow()).toBe(1); // the conflict, behind which rows can't be compared
   expect(await follow()).toBe(1);
   await until(equal, { timeout: 60_000, onTimeout: () => new Error("the remedies do not help") });
+});
+
+test("a report that keeps a migration from a subscriber is named, and ended as printed", async () => {
+  const report = spawn("docker", [
+    ...["exec", "-e", "PGAPPNAME=report", stack.cluster.container("pg-2").name],
+    ...["psql", "app", "-c", "select pg_sleep(120), count(*) from orders"],
+  ]);
+  const ended = once(report, "exit");
+  const sleeps = "select from pg_stat_activity where application_name = 'report' and wait_event = 'PgSleep'";
+  await until(async () => (await stack.onSubscriber(sleeps))[0], {
+    timeout: 30_000,
+    onTimeout: () => new Error("the report does not begin"),
+  });
+  await asApplication("alter table orders alter amount set default 0");
+  expect((await stack.faults())[0]?.detail).toMatch(/waits for session \d+ of postgres in database app \(report,/);
+  await follow();
+  await ended;
+  await until(equal, { timeout: 60_000, onTimeout: () => new Error("the remedy does not help") });
 });
 
 test("a subscriber's trigger that changes what arrives is named, and neither keeps nor changes a row that is copied again", async () => {
