@@ -18,14 +18,15 @@ export async function makeExtensions(client: Client, declared: DatabaseSpec, men
         `${database}: extension ${each}: ${[error.message, error.detail].filter(Boolean).join(". ")}`,
       );
     });
-  for (const each of removedExtensions.filter((name) => present.includes(name))) {
-    await mend(`extension ${each} removed from ${database}`, () =>
-      change(each, `drop extension ${pg.escapeIdentifier(each)}`),
-    );
+  const going = removedExtensions.filter((name) => present.includes(name));
+  if (going.length > 0) {
+    // At once, since one may need another.
+    const drop = `drop extension ${going.map(pg.escapeIdentifier).join(", ")}`;
+    await mend(`extension ${going.join(", ")} removed from ${database}`, () => change(going.join(", "), drop));
   }
   for (const each of extensions.filter((name) => !present.includes(name))) {
-    // Where an application looks for them; a schema of somebody's that comes first would get them otherwise.
-    const create = `${providePublic}; set search_path = public; create extension ${pg.escapeIdentifier(each)} cascade`;
+    // Where an application looks for them; a schema of somebody's that comes first would get them otherwise. An earlier one may have brought it.
+    const create = `${providePublic}; set search_path = public; create extension if not exists ${pg.escapeIdentifier(each)} cascade`;
     await mend(`extension ${each} in ${database}`, () => change(each, create));
   }
   const lacking = await client.query<{ name: string; statements: string }>(lackingRights, [extensions]);
@@ -38,13 +39,14 @@ export async function makeExtensions(client: Client, declared: DatabaseSpec, men
 const providePublic = `do $$ begin if to_regnamespace('public') is null then
   create schema public authorization pg_database_owner; grant usage on schema public to public; end if; end $$`;
 
-/** A superuser has made them, and these two keep everybody else out. Both work with the rights of whoever calls them. */
+/** A superuser has made them, and these keep everybody else out. All of them work with the rights of whoever calls them. */
 const lackingRights = `select extname as name, string_agg(format('grant %s to pg_database_owner', what), '; ') as statements
   from pg_extension e, lateral (
     select 'usage on schema cron' from pg_namespace n
       where extname = 'pg_cron' and nspname = 'cron' and not has_schema_privilege('pg_database_owner', n.oid, 'usage')
-    union all select format('select, insert, update, delete on %s', config::regclass) from unnest(extconfig) config
-      where extname = 'pg_partman' and not has_table_privilege('pg_database_owner', config, 'insert')) as lacking(what)
+    union all select format('select, update%s on %s', case when relkind <> 'S' then ', insert, delete' end, c.oid::regclass) from pg_class c
+      where extname in ('pg_partman', 'postgis', 'postgis_topology') and c.oid = any(extconfig)
+        and not has_table_privilege('pg_database_owner', c.oid, 'update')) as lacking(what)
   where extname = any($1) group by extname`;
 
 /** New packages bring an extension's files, and leave its functions and views in each database as they were. */
