@@ -60,16 +60,17 @@ export async function readLoad(
   told: (done: number) => void,
   interrupted: AbortSignal,
 ): Promise<LoadResult> {
-  const newest = `select run, max(number)::int as count from ${loadTable} group by run order by run desc limit 1`;
-  const [found] = await ask<{ run: Date; count: number }>(connectionString, newest).catch((error) => {
+  // As JSON, which is the same with every `datestyle`.
+  const newest = `select to_json(run) as began, max(number)::int as count from ${loadTable} group by run order by run desc limit 1`;
+  const [found] = await ask<{ began: string; count: number }>(connectionString, newest).catch((error) => {
     if (error.code === undefinedTable) return [];
     throw error;
   });
   if (found === undefined) throw new UserError("There is nothing to read yet: run `load` without --read first.");
   const text = `select * from ${loadTable} where run = $1 and number = $2`;
-  const query = (number: number) => ({ name: "read", text, values: [found.run, (number % found.count) + 1] });
+  const query = (number: number) => ({ name: "read", text, values: [found.began, (number % found.count) + 1] });
   const work = { connectionString, ...options, query, reads: true };
-  return { ...(await measure(work, told, interrupted)), run: found.run.toISOString() };
+  return { ...(await measure(work, told, interrupted)), run: new Date(found.began).toISOString() };
 }
 
 const undefinedTable = "42P01";

@@ -20,6 +20,8 @@ export class ServerUnavailable extends Error {
 const plainSession = {
   client_connection_check_interval: 100,
   client_encoding: "UTF8",
+  // In other styles a time has its zone's short name, and IST is read back as Israel's.
+  datestyle: "ISO",
   default_transaction_isolation: "read\\ committed",
   default_transaction_read_only: "off",
   event_triggers: "off",
