@@ -64,6 +64,11 @@ def replay(data: str, folder: str, say: Say) -> Server:
             if "ended before configured recovery target" in said:
                 reached = last_commit(said) or "the end of the backup"
                 raise Failure(f"a WAL file is missing or damaged: recovery ends before that moment, at {reached}")
+            if library := re.search(r'FATAL: +could not access file "([\w-]+)": No such file', said):
+                raise Failure(
+                    f"the backup needs the extension {library[1]}, which is not declared: add it to `databases[].extensions`"
+                    " in the file of the stack that gets the data, and run the same command again"
+                )
             raise Failure("PostgreSQL does not get to that point:\n" + "\n".join(words[-6:] or said.splitlines()[-6:]))
         time.sleep(0.1)
     return server
