@@ -77,7 +77,10 @@ const undefinedTable = "42P01";
 
 async function ask<Row extends object>(connectionString: string, text: string): Promise<Row[]> {
   const client = createClient(connectionString, applicationName);
-  await client.connect();
+  await client.connect().catch((error) => {
+    const advice = "`status` says which nodes serve; --read needs a standby";
+    throw new UserError(`No server lets the load in at port ${client.port}: ${error.message}. ${advice}.`);
+  });
   try {
     return (await client.query<Row>(text)).rows;
   } finally {
