@@ -13,7 +13,7 @@ import { projectDir } from "../toolchain/project.ts";
 import { toBeRestored } from "./beforeUp.ts";
 
 export const remnants = (stack: string) =>
-  `Try again with another --to, or remove what there is of ${stack}: ${run("destroy")} --stack ${stack} --delete-data; rm ${stackConfigPath(stack)}`;
+  `Try again, if need be with another --to, or remove what there is of ${stack}: ${run("destroy")} --stack ${stack} --delete-data; rm ${stackConfigPath(stack)}`;
 
 /** The first line of the new stack's file until it has its data: without that, `up` would begin with an empty database. */
 const unrestored = (stack: string, as: string) => `${toBeRestored}${run("restore")} --stack ${stack} --as ${as}\n`;
