@@ -9,7 +9,7 @@ import { type Member, Patroni } from "../nodes/patroni.ts";
 import { refuseLosses, switchOver } from "../nodes/switchOver.ts";
 import { complaintsOf } from "../place/explain.ts";
 import { Connections } from "../place/sql.ts";
-import { until } from "../place/until.ts";
+import { untilOrNot } from "../place/until.ts";
 import { prepare } from "../toolchain/prepare.ts";
 import { clusterPlan } from "./clusterPlan.ts";
 
@@ -58,12 +58,9 @@ export async function switchover({ stack, to, allowDataLoss, wait }: SwitchoverO
  */
 async function awaitVoter(patroni: Patroni, names: readonly string[]): Promise<void> {
   if (declaredSettings(patroni.scope).standbys === 0 || names.length === 0) return;
-  const none = new Error("no voter");
   const voter = async () =>
     (await patroni.members())?.find(({ name, role }) => names.includes(name) && role !== "replica");
-  await until(voter, { timeout: 5_000, interval: 250, onTimeout: () => none }).catch((error) => {
-    if (error !== none) throw error;
-  });
+  await untilOrNot(voter, { timeout: 5_000, interval: 250 });
 }
 
 async function sayWhoIsBehind(patroni: Patroni, behind: readonly Pick<Member, "name" | "state">[]): Promise<UserError> {

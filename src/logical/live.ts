@@ -10,7 +10,7 @@ import { type Finding, fail, type Proof, pass } from "../health/finding.ts";
 import type { Live } from "../health/live.ts";
 import type { Container } from "../place/container.ts";
 import type { Connections } from "../place/sql.ts";
-import { until } from "../place/until.ts";
+import { untilOrNot } from "../place/until.ts";
 import { compareTables, type TableComparison } from "./compareRows.ts";
 import type { LogicalSpec } from "./keys.ts";
 import { findLargeRow, type LargeRow } from "./largeRows.ts";
@@ -156,15 +156,11 @@ function examineSubscriber(plan: ClusterPlan, node: string, connections: Connect
 /** A worker with a schema change waits only for a second at a time, and the next one begins a little later. */
 async function findInTheWay(subscriber: Client): Promise<readonly Blocker[]> {
   const query = blockers("array(select unnest(pg_blocking_pids(pid)) from pg_stat_subscription)");
-  const nobody = new Error("nobody is in the way");
   const look = async () => {
     const { rows } = await subscriber.query<Blocker>(query);
     return rows.length > 0 ? rows : undefined;
   };
-  return until(look, { timeout: standstill, onTimeout: () => nobody }).catch((error) => {
-    if (error === nobody) return [];
-    throw error;
-  });
+  return (await untilOrNot(look, { timeout: standstill })) ?? [];
 }
 
 function judgeSubscriber(

@@ -32,3 +32,15 @@ export async function until<T>(condition: () => Promise<T | undefined>, options:
     await delay(interval);
   }
 }
+
+/** Like `until`, for what need not come: undefined if it has not in time. */
+export function untilOrNot<T>(
+  condition: () => Promise<T | undefined>,
+  options: Omit<UntilOptions, "onTimeout">,
+): Promise<T | undefined> {
+  const late = new Error("it has not come");
+  return until(condition, { ...options, onTimeout: () => late }).catch((error) => {
+    if (error === late) return undefined;
+    throw error;
+  });
+}
