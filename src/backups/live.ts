@@ -25,7 +25,8 @@ export const backups: Live = {
   depend: haveProven,
   lend: borrowCopy,
   settle: expectOthers,
-  look: async (plan) => ({ backups: await readBackups(plan).catch(noAnswer) }),
+  // After the servers: what they say that they have handed over is then there, or missing, and never on its way.
+  look: async (plan, servers) => ({ backups: await servers.then(() => readBackups(plan).catch(noAnswer)) }),
   examine: examineBackups,
   ready: refuseUnrestored,
   warn: unprovenRisk,
@@ -140,10 +141,8 @@ function examineWaiting({ at, archiving, slots }: Server, plan: ClusterPlan, nod
 
 function examineArchived(found: ScopeBackups, { at, archiving }: Server, stack: string, node: string): Finding {
   const { last, lastAt } = archiving;
-  const { newestWal, newestWalAt = 0 } = found;
-  // While files are handed over, some came between the two looks.
-  const goesOn = lastAt !== null && newestWalAt > (lastAt - 30) * 1000;
-  if (last !== null && newestWal !== undefined && !goesOn && position(last) > position(newestWal) + 1) {
+  const { newestWal } = found;
+  if (last !== null && newestWal !== undefined && position(last) > position(newestWal) + 1) {
     const what = `the repository lacks WAL files after ${newestWal}: it was turned off, or could not be reached for too long`;
     if (found.doing) return pass("archive", `${what}; the next backup is under way: ${found.doing}`, node);
     const remedy = `\`${run("backup")} --stack ${stack}\`: from then on, every moment can be restored again`;

@@ -43,12 +43,12 @@ test("a node whose damaged pages a backup has avoided is named", () => {
   });
 });
 
-test("files that come while one looks are not missing", () => {
-  const [last, newestWal] = ["000000010000000000000019", "000000010000000000000010"];
-  const lookedAt = (newestWalAt: number) =>
+test("what a primary has handed over, and the repository lacks, is missing, however busy the two are", () => {
+  const last = "000000010000000000000019";
+  const withNewest = (newestWal: string) =>
     examineBackups({
       plan,
-      backups: [{ scope: "shop", failures: 0, backups: [], damage: [], newestWal, newestWalAt }],
+      backups: [{ scope: "shop", failures: 0, backups: [], damage: [], newestWal, newestWalAt: 598_000 }],
       at: 0,
       containers: {},
       servers: {
@@ -56,8 +56,11 @@ test("files that come while one looks are not missing", () => {
       },
       patroni: {},
     } as unknown as Evidence).find(({ check }) => check === "archive");
-  expect(lookedAt(598_000)).toMatchObject({ ok: true });
-  expect(lookedAt(300_000)).toMatchObject({ ok: false, detail: expect.stringContaining("lacks WAL files") });
+  expect(withNewest("000000010000000000000023")).toMatchObject({ ok: true }); // more have come since
+  expect(withNewest("000000010000000000000010")).toMatchObject({
+    ok: false,
+    detail: expect.stringContaining("lacks WAL"),
+  });
 });
 
 test("how much WAL waits is said whatever has become of the backup container", () => {
