@@ -14,8 +14,14 @@ let cluster: TestCluster;
 let prometheus: Prometheus;
 let webhook: Webhook;
 
-/** Nobody waits here for minutes, or writes 100 MB. These say less than `status` would. */
-const isScaled = ({ expr }: Rule) => Number(expr.split(" ").at(-1)) >= 60 && Number(expr.split(" ").at(-1)) <= 1e8;
+/**
+ * Nobody waits here for minutes, or writes 100 MB. These say less than `status` would.
+ * The image may have been built hours ago, so the limit of its age stays.
+ */
+function isScaled({ alert, expr }: Rule): boolean {
+  const limit = Number(expr.split(" ").at(-1));
+  return limit >= 60 && limit <= 1e8 && alert !== "PostgresPackagesUnknown";
+}
 const scaled = (rule: Rule): Rule => {
   const words = rule.expr.split(" ");
   const limit = isScaled(rule) ? Number(words.at(-1)) / 100 : words.at(-1);
