@@ -3,13 +3,11 @@ import { run } from "../core/command.ts";
 import { isEntrance } from "../core/plan.ts";
 import { formatBytes } from "../core/units.ts";
 import { UserError } from "../core/userError.ts";
-import { declaredSettings } from "../health/evidence.ts";
 import { awaitCopiedSlots } from "../nodes/copiedSlots.ts";
 import { type Member, Patroni } from "../nodes/patroni.ts";
 import { refuseLosses, switchOver } from "../nodes/switchOver.ts";
 import { complaintsOf } from "../place/explain.ts";
 import { Connections } from "../place/sql.ts";
-import { untilOrNot } from "../place/until.ts";
 import { prepare } from "../toolchain/prepare.ts";
 import { clusterPlan } from "./clusterPlan.ts";
 
@@ -43,24 +41,12 @@ export async function switchover({ stack, to, allowDataLoss, wait }: SwitchoverO
     );
   }
   await sayWhoHoldsUp(patroni, members, connections);
-  await awaitVoter(patroni, next);
   await switchOver(container, leader.name, to, say, wait);
   const successor = await patroni.awaitFollowers({
     timeout: 60_000,
     explain: (behind) => sayWhoIsBehind(patroni, behind),
   });
   return done(`${successor} leads now, and the others follow it.`);
-}
-
-/**
- * Where commits wait for standbys, one may lead only a second or two after it has begun to stream, as just after another switchover.
- * If none of these may by then, Patroni says why.
- */
-async function awaitVoter(patroni: Patroni, names: readonly string[]): Promise<void> {
-  if (declaredSettings(patroni.scope).standbys === 0 || names.length === 0) return;
-  const voter = async () =>
-    (await patroni.members())?.find(({ name, role }) => names.includes(name) && role !== "replica");
-  await untilOrNot(voter, { timeout: 5_000, interval: 250 });
 }
 
 async function sayWhoIsBehind(patroni: Patroni, behind: readonly Pick<Member, "name" | "state">[]): Promise<UserError> {

@@ -8,7 +8,7 @@ import { UserError } from "../core/userError.ts";
 import { Container } from "../place/container.ts";
 import type { PortBinding } from "../place/network.ts";
 import { withConnection } from "../place/sql.ts";
-import { until } from "../place/until.ts";
+import { until, untilOrNot } from "../place/until.ts";
 import { lossesOf } from "./losses.ts";
 import { type Answer, askPatroni, leads, type Member } from "./patroni.ts";
 import { longWork } from "./work.ts";
@@ -30,6 +30,7 @@ export async function switchOver(
   say: (line: string) => void = () => {},
   wait = false,
 ): Promise<string> {
+  await awaitVoter(container, candidate);
   await prepareStop(container, leader, say, wait);
   const ready = await withConnection(container, (client) => awaitReplayed(client, candidate, say));
   const answer = await askPatroni(container, "POST", "/switchover", { leader, candidate: ready });
@@ -39,6 +40,17 @@ export async function switchOver(
   }
   if (answer?.status !== 200) say(`${leader} has not stopped yet: another node leads as soon as it has`);
   return successor(container, leader);
+}
+
+/**
+ * Where commits wait for standbys, one may lead only a second or two after it has begun to stream, as just after another switchover.
+ * If none may by then, Patroni says why.
+ */
+async function awaitVoter(leader: Container, candidate: string | undefined): Promise<void> {
+  const settings = await askPatroni(leader, "GET", "/config");
+  if (settings?.status !== 200 || JSON.parse(settings.body).synchronous_mode !== "quorum") return;
+  const isVoter = ({ name, role }: Member) => name === (candidate ?? name) && role === "quorum_standby";
+  await untilOrNot(async () => (await membersSeenBy(leader)).find(isVoter), { timeout: 5_000, interval: 250 });
 }
 
 /** Those that commits wait for come first. */
