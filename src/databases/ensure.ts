@@ -7,6 +7,7 @@ import type { Leader, Mend } from "../health/live.ts";
 import { databasesOf } from "../nodes/losses.ts";
 import type { DatabaseSpec, RoleSpec } from "./capability.ts";
 import { makeExtensions } from "./extensions.ts";
+import { stillNeeded } from "./inUse.ts";
 import { makeRoles } from "./roles.ts";
 
 /**
@@ -77,7 +78,7 @@ async function dropRole(client: Client, { container, ask }: Leader, name: string
     await client.query(`${granted.rows.map(({ revoke }) => revoke).join(" ")} drop role ${role}`);
   } catch (error) {
     const { code, message, detail } = error as pg.DatabaseError;
-    if (code !== dependentObjects) throw error;
+    if (code !== stillNeeded) throw error;
     const { rows } = await client.query(
       `select distinct datname as database, pg_get_userbyid(datdba) as owner from pg_shdepend
          join pg_database on pg_database.oid in (dbid, case classid when 'pg_database'::regclass then objid end)
@@ -99,8 +100,6 @@ async function dropRole(client: Client, { container, ask }: Leader, name: string
     );
   }
 }
-
-const dependentObjects = "2BP01";
 
 /** Rights that role $1 has from another than the owner: `drop owned` leaves them, since only who gave them can take them. */
 const passedOn = `select distinct format('set role %s; revoke all%s on %s %s from %s cascade; reset role',

@@ -40,7 +40,7 @@ const namesIn = async (client: Client, query: string): Promise<string[]> =>
   (await client.query(query)).rows.map(({ name }) => name);
 
 /** SQLSTATE dependent_objects_still_exist. */
-const stillNeeded = "2BP01";
+export const stillNeeded = "2BP01";
 
 /** What keeps PostgreSQL from this `drop`, in its words. Changes nothing, and keeps clients waiting for a second at most. */
 async function dependents(client: Client, drop: string): Promise<string | undefined> {
