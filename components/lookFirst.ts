@@ -1,5 +1,5 @@
 import * as pulumi from "@pulumi/pulumi";
-import { bringBack } from "../src/apply/bringBack.ts";
+import { bringBack, whyUnusable } from "../src/apply/bringBack.ts";
 import {
   allowDataLoss,
   foresee,
@@ -69,7 +69,11 @@ async function look(declared: Declared, known: Known): Promise<Looked> {
     const text = renderChanges({ list: losses });
     throw new UserError(`${plan.stack}: ${text}Nothing was changed. If nobody needs that: ${anyway}`);
   }
+  // That of a much earlier version is left to the command that takes it over.
+  const isOurs = changes !== undefined || !(await anyHasNodes(plan));
   if (isPreview) {
+    const unusable = isOurs && (await whyUnusable(plan));
+    if (unusable) throw new UserError(unusable);
     const risks = changes ? await warningsOf(plan, changes) : [];
     const all = changes && state ? withOthers(changes, plan, await madeByOthers(plan, state)) : changes;
     const said = [...sayDifferences(foreseen), all ? renderChanges(all) : "", ...risks];
@@ -78,8 +82,7 @@ async function look(declared: Declared, known: Known): Promise<Looked> {
     return { found, ...(text && { said: text.split("\n") }) };
   }
   if (state) await removeForgotten(plan.stack, await enginesOf(plan), state);
-  // That of a much earlier version is left to the command that takes it over.
-  if (changes || !(await anyHasNodes(plan))) await makeReady(declared);
+  if (isOurs) await makeReady(declared);
   return { found };
 }
 

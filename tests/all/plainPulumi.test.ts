@@ -1,4 +1,6 @@
+import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
+import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import Docker from "dockerode";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -75,6 +77,15 @@ export const { verification, changes } = cluster;
     await expect(up()).rejects.toThrow("public.queue");
     expect((await sql(leader, "select count(*)::int as items from public.queue")).items).toBe(1000);
     await sql(leader, "drop table public.queue");
+    edit("");
+  });
+
+  test("a preview refuses a port that somebody else has", async () => {
+    await using other = createServer().listen(0, "127.0.0.1");
+    await once(other, "listening");
+    const taken = (other.address() as AddressInfo).port;
+    edit(`, monitoring: { port: ${taken} }`);
+    await expect(cluster.pulumi("preview")).rejects.toThrow(`Port ${taken} is taken`);
     edit("");
   });
 
