@@ -172,15 +172,15 @@ async function startDockerd(): Promise<string> {
   dockerd.on("error", (error) => {
     ended = error.message;
   });
-  const answer = async () => {
-    // Ask first: another command may have started one already, which makes ours exit.
-    const version = await askEngine().catch((error) => {
-      if (["ENOENT", "ECONNREFUSED"].includes(error.code)) return undefined;
-      throw error;
+  // It is asked first: another command may have started one already, which makes ours exit.
+  const answer = () =>
+    askEngine().catch((error) => {
+      // It listens from its start, and answers only when it has brought its containers back.
+      if (error.code === "ECONNRESET") return undefined;
+      if (!["ENOENT", "ECONNREFUSED"].includes(error.code)) throw error;
+      if (ended) throw failure(`dockerd ended (${ended}) before it answered`);
+      return undefined;
     });
-    if (version === undefined && ended) throw failure(`dockerd ended (${ended}) before it answered`);
-    return version;
-  };
   const onTimeout = () => failure(`dockerd does not answer after ${startTimeout / 1000} s`);
   const version = await until(answer, { timeout: startTimeout, interval: 100, onTimeout });
   dockerd.unref();
