@@ -1,4 +1,6 @@
 import pg, { type Client } from "pg";
+import { say } from "../apply/environment.ts";
+import { formatBytes } from "../core/units.ts";
 import { UserError } from "../core/userError.ts";
 import { until } from "../place/until.ts";
 import { patiently, type Session } from "./waiting.ts";
@@ -63,7 +65,7 @@ export async function awaitPosition(
   slot: string,
   explain: () => Promise<string> = async () => "",
   standstill = 30_000,
-  tell: (bytes: number) => void = () => {},
+  tell: (bytes: number) => void = sayNowAndThen(slot),
 ): Promise<void> {
   const mark = await ask(publisher, "select pg_logical_emit_message(true, 'postgres-cluster', '')::text;");
   let left = "";
@@ -88,6 +90,16 @@ export async function awaitPosition(
       },
     },
   );
+}
+
+/** Nothing for a short wait. */
+function sayNowAndThen(slot: string): (bytes: number) => void {
+  let saidAt = performance.now();
+  return (bytes) => {
+    if (performance.now() - saidAt < 15_000) return;
+    saidAt = performance.now();
+    say(`${slot}: ${formatBytes(bytes)} of WAL are still to be applied`);
+  };
 }
 
 /** A sequence that has moved. Values are decimal numbers of up to 64 bits; null if it was never used. */
