@@ -81,7 +81,8 @@ class Teller:
         if after is None or not self.webhook.is_due or not self.memory.claim(before, after):
             return
         owed = self.owed
-        message = message_of(config, faults, is_again=bool(owed or (before and before.health != after.health)))
+        is_again = any(each and each.health != after.health for each in (owed, before))
+        message = message_of(config, faults, is_again)
         late = f"\nThis could not be told here before: {owed.text}" if owed and owed.health != message.health else ""
         if self.webhook.takes(message._replace(text=message.text + late)):
             self.owed = None

@@ -178,6 +178,13 @@ class Telling(unittest.TestCase):
         cut_off.reaches = True
         self.assertEqual(cut_off(silent), [])
 
+    def test_a_first_message_that_comes_late_speaks_of_no_fault(self) -> None:
+        host = Host(Etcd())
+        host.reaches = False
+        host()
+        host.reaches = True
+        self.assertEqual(host(), ["shop is healthy. It is told here when that changes"])
+
     def test_what_nobody_could_tell_is_told_late(self) -> None:
         host = Host(Etcd())
         host()
