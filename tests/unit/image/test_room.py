@@ -6,9 +6,10 @@ import unittest
 from unittest import mock
 
 from room import NoRoom, refuse_without_room
-from temporary import culprit
+from temporary import culprits
 
 MB = 10**6
+NOW = 10**9
 
 
 def disk(total: int, free: int):
@@ -34,21 +35,34 @@ class Temporary(unittest.TestCase):
         folder = tempfile.TemporaryDirectory()
         self.addCleanup(folder.cleanup)
         self.folder = folder.name
+        self.enterContext(mock.patch("time.time", return_value=NOW))
         os.mkdir(f"{self.folder}/pgsql_tmp71.0.fileset")
-        files = {"pgsql_tmp7.0": 30, "pgsql_tmp71.0.fileset/i1of4.p0.0": 20, "pgsql_tmp71.1": 20}
+        self.write({"pgsql_tmp7.0": 5, "pgsql_tmp71.0.fileset/i1of4.p0.0": 24, "pgsql_tmp71.1": 24})
+
+    def write(self, files: dict[str, int], ago: float = 0) -> None:
         for name, size in files.items():
             with open(f"{self.folder}/{name}", "wb") as file:
                 file.write(bytes(size))
+            os.utime(file.name, (NOW - ago, NOW - ago))
 
-    def test_who_has_most_together_with_its_workers_is_cancelled(self) -> None:
-        self.assertEqual(culprit(self.folder, size=1000, free=49), 71)
+    def test_who_has_much_together_with_its_workers_is_cancelled_and_no_small_sort(self) -> None:
+        self.assertEqual(culprits(self.folder, size=1000, free=49), {71})
+
+    def test_many_are_at_once(self) -> None:
+        self.write({"pgsql_tmp8.0": 20, "pgsql_tmp9.0": 20})
+        self.assertEqual(culprits(self.folder, size=1000, free=49), {8, 9, 71})
+
+    def test_an_idle_one_that_has_more_shields_nobody(self) -> None:
+        self.write({"pgsql_tmp8.0": 500}, ago=10)
+        self.assertEqual(culprits(self.folder, size=1000, free=49), {71})
+        self.assertEqual(culprits(self.folder, size=10_000, free=60), set())
 
     def test_nobody_is_while_there_is_room(self) -> None:
-        self.assertIsNone(culprit(self.folder, size=1000, free=50))
+        self.assertEqual(culprits(self.folder, size=1000, free=50), set())
 
     def test_nor_where_something_else_has_filled_the_disk(self) -> None:
-        self.assertIsNone(culprit(self.folder, size=10_000, free=100))
-        self.assertIsNone(culprit(f"{self.folder}/none", size=1000, free=0))
+        self.assertEqual(culprits(self.folder, size=10_000, free=100), set())
+        self.assertEqual(culprits(f"{self.folder}/none", size=1000, free=0), set())
 
 
 if __name__ == "__main__":
