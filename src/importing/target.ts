@@ -125,6 +125,7 @@ export async function createImporter(
       alter role ${importer} set wal_compression = lz4;
       alter role ${importer} set idle_session_timeout = 0;
       alter role ${importer} set transaction_timeout = 0;
+      alter role ${importer} set temp_file_limit = -1;
       alter role ${importer} set default_transaction_read_only = off;
       ${begins ? `alter database ${pg.escapeIdentifier(database)} set default_transaction_read_only = on;` : ""}
       comment on role ${importer} is ${begins ? pg.escapeLiteral(database) : "null"};

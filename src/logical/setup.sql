@@ -4,7 +4,8 @@
 -- policies there are, and can do no more than the owner otherwise. It logs in by the cluster's certificate only.
 do $$ begin create role subscriber; exception when duplicate_object then null; end $$;
 alter role subscriber login replication bypassrls;
--- Time-outs are meant for applications. A large table or transaction would be cut off at each attempt.
+-- Limits are meant for applications. A large table, index or transaction would be cut off at each attempt.
+alter role subscriber set temp_file_limit = -1;
 alter role subscriber set statement_timeout = 0;
 alter role subscriber set transaction_timeout = 0;
 alter role subscriber set idle_in_transaction_session_timeout = 0;

@@ -87,6 +87,7 @@ const plain = [
   "lock_timeout = 0",
   "session_replication_role = replica",
   "statement_timeout = 0",
+  "temp_file_limit = -1",
   "transaction_timeout = 0",
   "wal_compression = lz4",
 ];
