@@ -89,7 +89,7 @@ function fillersOf(plan: Evidence["plan"], on: readonly [string, readonly Measur
       remedy: `lower \`backups.days\` in ${file}, or keep them elsewhere: \`backups.folder\``,
     },
     {
-      what: "that are not this cluster's",
+      what: backups > 0 ? "that are archived WAL, or not this cluster's" : "that are not this cluster's",
       bytes: Math.max(0, used - wal - databases - backups),
       remedy: "see what it is: `docker system df`, and `sudo du -xh --max-depth 2 / | sort -h | tail`",
     },

@@ -89,6 +89,10 @@ describe("a disk that fills", () => {
     expect(first!.remedy).toMatch(/the repository lacks it/);
   });
 
+  test("archived WAL, which is not measured, is not called somebody else's", () => {
+    expect(found([measure("backup_bytes", 10e9)])[0]!.detail).toContain("80.0 GB that are archived WAL, or not");
+  });
+
   test("somebody else's files are not taken for the cluster's", () => {
     expect(found([])[0]!.remedy).toMatch(/docker system df/);
     expect(found([], 0.9)).toEqual([]);
