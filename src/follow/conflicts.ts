@@ -11,6 +11,8 @@ export interface Conflict {
   readonly detail?: string;
   /** `schema.table`, without quotes, as PostgreSQL writes it there. */
   readonly table?: string;
+  /** As SQL: the table that was to become a partition, if the statement names it with its schema. */
+  readonly attached?: string;
 }
 
 /** The last error of a logical replication worker, for a message; empty if there is none. */
@@ -46,10 +48,12 @@ export function conflictsIn(log: string): Conflict[] {
       /target relation "([^"]+)"/.exec(ERROR)?.[1] ??
       /copy for table "([^"]+)"/.exec(ERROR)?.[1] ??
       /^COPY (.+?), line \d+/m.exec(CONTEXT)?.[1];
+    const attached = /\battach\s+partition\s+((?:"[^"]+"|\w+)\.(?:"[^"]+"|\w+))\s/i.exec(CONTEXT)?.[1];
     return {
       message: ERROR.split("\n")[0]!,
       ...(DETAIL && { detail: DETAIL }),
       ...(table && { table }),
+      ...(attached && { attached }),
     };
   });
 }
@@ -106,6 +110,13 @@ export function remedyFor(
   if (referring && truncated) {
     const allow = `select postgres_cluster.allow_truncate(${[truncated, referring].map(pg.escapeLiteral).join(", ")})`;
     return `drop the foreign keys to ${truncated} that are in the way on ${node}; their rows stay: ${psql(container, plan, allow)}`;
+  }
+  const [, partition] = /^partition constraint of relation "(.+)" is violated/.exec(message) ?? [];
+  if (partition) {
+    // The message has no schema. Where the statement has none either, the command fails if that name is not the only one.
+    const only = `(select oid::regclass::text from pg_class where relname = ${pg.escapeLiteral(partition)})`;
+    const remove = conflict.attached ? deleteFrom(conflict.attached) : `select postgres_cluster.delete_from(${only})`;
+    return `${partition} has kept its rows on ${node} since it was detached. Save those that you need; this removes them, and the publisher's follow: ${psql(container, plan, remove)}`;
   }
   if (table === undefined) return `remove the cause; its log says more: ${log}`;
   const name = sqlName(table);

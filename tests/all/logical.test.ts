@@ -258,6 +258,23 @@ test("migrations: a single partition is truncated, a schema is another role's, a
   expect(await stack.faults()).toEqual([]);
 });
 
+test("migrations: a detached partition is used again with other bounds", async () => {
+  const sql = `create schema ring; create table ring.parts (id int primary key) partition by range (id);
+    create table ring.part partition of ring.parts for values from (0) to (10)`;
+  stack.declare("ring.sql", sql, { name: "ring", tables: ["ring.parts"] });
+  await stack.cluster.up();
+  await asApplication("insert into ring.parts values (1); alter table ring.parts detach partition ring.part");
+  await asApplication(`set search_path = ring; truncate part; insert into part values (11);
+    alter table parts attach partition part for values from (10) to (20)`);
+  const [{ remedy = "" } = {}] = await stack.faults();
+  expect(remedy).toContain("delete_from");
+  execFileSync("bash", ["-c", /docker exec .*/.exec(remedy)![0]]);
+  await until(async () => (await stack.onSubscriber("select from ring.parts where id = 11"))[0], {
+    timeout: 60_000,
+    onTimeout: () => new Error("the subscriber does not go on"),
+  });
+});
+
 test("a function that an index calls never runs as superuser, whatever is done to its table", async () => {
   const sql = `create function who() returns int immutable language plpgsql as $$ begin
       begin

@@ -64,3 +64,12 @@ test("a worker that can't start is named, with the parameter that it lacks; othe
     "`parameters` in configs/Pulumi.unit.yaml",
   );
 });
+
+test("rows that keep a partition from being attached are removed from that table, and no other of its name", () => {
+  const log = `ERROR:  partition constraint of relation "Old" is violated by some row
+CONTEXT:  SQL statement "ALTER TABLE events ATTACH PARTITION archive."Old" FOR VALUES FROM (5) TO (6)"
+\t${context(target).replace("CONTEXT:  ", "")}`;
+  expect(remedyFor(plan, "pg-2", new Container("unit-pg-2"), conflictsIn(log)[0])).toContain(
+    `postgres_cluster.delete_from('\\''archive."Old"'\\'')`,
+  );
+});
