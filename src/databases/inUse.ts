@@ -7,12 +7,13 @@ import { Patroni } from "../nodes/patroni.ts";
 import type { Connections } from "../place/sql.ts";
 import { isRemoved } from "./libraries.ts";
 
-/** Why an extension with a package of its own can't be given up: a database would keep it, without its files or its library. */
+/** Why an extension can't be given up: something depends on it, or a database would keep it, without its files or its library. */
 export async function whyInUse(former: Declared, spec: ClusterSpec, connections: Connections) {
   const left = spec.databases.filter(({ remove }) => !remove);
   const staying = { ...spec, databases: left.map((each) => ({ ...each, removedExtensions: [] })) };
-  if (buildArgsOf(former.spec).EXTENSIONS === buildArgsOf(staying).EXTENSIONS) return undefined;
-  const goes = (name: string) => hasFiles(former.spec, name) && !hasFiles(staying, name);
+  const removes = left.some(({ removedExtensions }) => removedExtensions);
+  if (!removes && buildArgsOf(former.spec).EXTENSIONS === buildArgsOf(staying).EXTENSIONS) return undefined;
+  const losesFiles = (name: string) => hasFiles(former.spec, name) && !hasFiles(staying, name);
   for (const scope of former.plan.scopes) {
     const patroni = new Patroni(former.plan, scope);
     const leader = await patroni.leader();
@@ -22,6 +23,7 @@ export async function whyInUse(former: Declared, spec: ClusterSpec, connections:
     for (const database of await connections.use(container, (client) => namesIn(client, all))) {
       if (spec.databases.some(({ name, remove }) => remove && name === database)) continue;
       const ask = <T>(work: (client: Client) => Promise<T>) => connections.use(container, work, database);
+      const goes = (name: string) => losesFiles(name) || isRemoved(spec.databases, database, name);
       const going = (await ask((client) => namesIn(client, "select extname as name from pg_extension"))).filter(goes);
       if (going.length === 0) continue;
       const drop = `drop extension ${going.map(pg.escapeIdentifier).join(", ")}`;

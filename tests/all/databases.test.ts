@@ -151,3 +151,18 @@ test("an extension with a package and a library goes only when no database needs
   await cluster.up();
   expect(await query(app, "select name from pg_available_extensions where name = 'timescaledb'")).toEqual([]);
 });
+
+test("extensions come and go in any order, and the preview says what keeps one", async () => {
+  const declared = (...extensions: unknown[]) => ({ databases: [{ name: "app", extensions }] });
+  // The first brings the second along.
+  await using cluster = await startCluster("async", { nodes, ...declared("earthdistance", "cube") });
+  const app = await cluster.connectionString();
+  await query(app, "create table places (at cube)");
+  cluster.configure(declared({ name: "cube", remove: true }, { name: "earthdistance", remove: true }));
+  const { exitCode, stdout, stderr } = await cluster.try("preview");
+  expect(stdout + stderr).toMatch(/first drop what depends on it:\s+column at of table (public\.)?places/);
+  expect(exitCode).toBe(1);
+  await query(app, "drop table places");
+  await cluster.up();
+  expect(await query(app, "select extname from pg_extension where extname in ('cube', 'earthdistance')")).toEqual([]);
+});
