@@ -3,7 +3,7 @@ import { paths } from "../core/paths.ts";
 import { type ClusterPlan, withRole } from "../core/plan.ts";
 import { formatBytes } from "../core/units.ts";
 import { UserError } from "../core/userError.ts";
-import { containerOf } from "../place/cluster.ts";
+import { containerOf, whySilent } from "../place/cluster.ts";
 import { Container, unlessEnded } from "../place/container.ts";
 import { engineAt } from "../place/engineAt.ts";
 import { complaintsOf } from "../place/explain.ts";
@@ -177,7 +177,11 @@ export async function awaitJoined(): Promise<void> {
   const later = required("LATER").split(" ");
   const engines = (process.env.ENGINES ?? "").split(" ");
   const others = await Promise.all(
-    later.map((name, index) => new Container(name, engineAt(engines[index] || undefined)).inspect()),
+    later.map(async (name, index) => {
+      const engine = engineAt(engines[index] || undefined);
+      // What is on a host that is away stays as it is.
+      return engines[index] && (await whySilent(engine)) ? undefined : new Container(name, engine).inspect();
+    }),
   );
   if (!others.some((info) => info?.State.Running)) return;
   let state = "";

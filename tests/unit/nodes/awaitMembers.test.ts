@@ -1,6 +1,6 @@
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import type { ClusterPlan } from "../../../src/core/plan.ts";
-import { awaitMembers } from "../../../src/nodes/awaitMembers.ts";
+import { awaitJoined, awaitMembers } from "../../../src/nodes/awaitMembers.ts";
 import { type Member, Patroni } from "../../../src/nodes/patroni.ts";
 import { localShell } from "../../integration/support/localShell.ts";
 
@@ -46,4 +46,12 @@ test("a standby that still streams from the former leader is waited for", async 
   });
   expect(await awaitMembers({} as ClusterPlan, patroni)).toBe("pg-1");
   expect(look).toBe(2);
+});
+
+test("a node's new container does not depend on a later node whose host is away", async () => {
+  const away = `unix://${import.meta.dirname}/no-engine.sock`;
+  const environment = { CONTAINER: "unit-pg-1", NODE: "pg-1", LATER: "unit-pg-2", ENGINES: away, DOCKER_HOST: away };
+  for (const [name, value] of Object.entries(environment)) vi.stubEnv(name, value);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  await expect(awaitJoined()).resolves.toBeUndefined();
 });
