@@ -129,7 +129,8 @@ async function containerState(plan: ClusterPlan, name: string): Promise<Containe
   return {
     state: Status,
     image: info.Image,
-    since: running ? StartedAt : FinishedAt,
+    // One that has never run has ended in the year 1.
+    since: running ? StartedAt : Status === "created" ? info.Created : FinishedAt,
     ...(error && { error }),
     ...(!running && { exitCode: ExitCode }),
     ...(address && { address, aliases: aliases ?? [] }),
