@@ -3,8 +3,8 @@
 // commands/main on the Node bundled there. Every command starts here, so it loads nothing that the usual case does not need.
 import { spawn } from "node:child_process";
 import { createHash } from "node:crypto";
-import { existsSync, lstatSync, readFileSync, writeFileSync } from "node:fs";
-import { constants } from "node:os";
+import { existsSync, lstatSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { constants, homedir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { compileCache, modules } from "./compileCache.mjs";
@@ -118,12 +118,27 @@ function run(node) {
   child.on("exit", (code, signal) => process.exit(signal === null ? code : 128 + constants.signals[signal]));
 }
 
+/** The user of a CI job may have neither a name, which Pulumi asks for, nor a home, where Pulumi, npm and Go write. */
+function provideUser() {
+  process.env.USER ||= `${process.getuid()}`;
+  let home = "/";
+  try {
+    home = homedir();
+  } catch (error) {
+    if (error.info?.code !== "ENOENT") throw error;
+  }
+  if (home !== "/" && existsSync(home)) return;
+  process.env.HOME = join(dirname(modules), ".pulumi-home", "user");
+  mkdirSync(process.env.HOME, { recursive: true });
+}
+
 function fail(error) {
   process.stderr.write(`${error.message}\n`);
   process.exit(1);
 }
 
 try {
+  provideUser();
   if (isClone) {
     const stamp = wantedStamp();
     if (!isInstalled(stamp)) await install(stamp);
