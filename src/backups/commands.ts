@@ -1,8 +1,10 @@
 import { clusterPlan } from "../commands/clusterPlan.ts";
+import { run } from "../core/command.ts";
 import type { ClusterPlan } from "../core/plan.ts";
 import { ago, formatBytes, formatMinute } from "../core/units.ts";
 import { UserError } from "../core/userError.ts";
 import { textTable } from "../health/finding.ts";
+import { Patroni } from "../nodes/patroni.ts";
 import { containerOf } from "../place/cluster.ts";
 import { prepare } from "../toolchain/prepare.ts";
 import { keeperFor } from "./capability.ts";
@@ -20,8 +22,12 @@ export async function backup({ stack, full, onlyProve }: BackupOptions): Promise
   const plan = await planOf(stack);
   const work = onlyProve ? ["prove"] : ["now", full ? "full" : "diff"];
   const { scopes } = plan;
-  for (const { name, stanza } of scopes) {
+  for (const scope of scopes) {
+    const { name, stanza } = scope;
     const say = (line: string) => process.stderr.write(`${scopes.length > 1 ? `${name}: ` : ""}${line}\n`);
+    if (!onlyProve && !(await new Patroni(plan, scope).leader())) {
+      say(`No node is seen to lead, so this may wait for minutes, and fail. Why: ${run("status")} --stack ${stack}`);
+    }
     await containerOf(plan, keeperFor(plan, name)).follow(["backup", ...work, stanza], say);
   }
   return 0;

@@ -38,7 +38,8 @@ export function examineContainers({ plan, containers, servers }: Evidence): Find
     const found = (what: string, remedy: string) => fail("container", what, remedy, name);
     if (renamed) return found(`its container is called ${renamed}`, docker(plan, `rename ${renamed}`, name));
     if (state === "absent") return found("its container is gone", runUp(plan));
-    if (state === "paused") return found("its container is paused", docker(plan, "unpause", name));
+    if (state === "paused")
+      return found("its container is paused", `${runUp(plan)}, or only: ${docker(plan, "unpause", name)}`);
     if (state === "restarting") {
       return found(
         "its container restarts again and again",
@@ -47,7 +48,8 @@ export function examineContainers({ plan, containers, servers }: Evidence): Find
     }
     if (state !== "running") {
       const why = error ? `: ${error}` : exitCode ? ` with exit code ${exitCode}` : "";
-      return found(`its container is stopped${why}`, runUp(plan));
+      const once = error?.includes("address already in use") ? ", once no other program has that port" : "";
+      return found(`its container is stopped${why}`, `${runUp(plan)}${once}`);
     }
     if (address === undefined) return found(`it is cut off from the network ${plan.network}`, runUp(plan));
     if (lost) {
