@@ -24,7 +24,7 @@ import { refuseOtherEngine } from "../src/toolchain/sameEngine.ts";
 import type { StackState } from "../src/toolchain/state.ts";
 import { refuse } from "./refuse.ts";
 
-export interface Looked {
+interface Looked {
   readonly found: string;
   readonly said?: readonly string[];
 }

@@ -5,8 +5,9 @@ import { isSpread } from "../src/core/addresses.ts";
 import type { ClusterPlan } from "../src/core/plan.ts";
 import { planCluster } from "../src/core/planCluster.ts";
 import type { ClusterSpec } from "../src/core/spec.ts";
+import { onEngine } from "../src/place/engineAt.ts";
 import type { Declared } from "./declared.ts";
-import { type Looked, lookFirst } from "./lookFirst.ts";
+import { lookFirst } from "./lookFirst.ts";
 import { recordEngine } from "./recordEngine.ts";
 
 /** What all parts of a cluster need to know of it. */
@@ -43,8 +44,8 @@ export function begin(
   const { prefix } = known;
   const plan = planCluster(spec);
   const elsewhere = provider ? { DOCKER_HOST: provider.host.apply((host) => host ?? "") } : {};
-  // Another Engine than the one in use is its program's matter.
-  const looked = pulumi.output<Looked>(provider && !isSpread(spec) ? { found: "" } : lookFirst({ spec, plan }, known));
+  const chosen = pulumi.output(isSpread(spec) ? undefined : elsewhere.DOCKER_HOST);
+  const looked = chosen.apply((host) => onEngine(host, () => lookFirst({ spec, plan }, known)));
   const found = looked.apply((its) => its.found);
   const said = looked.apply((its) => its.said ?? []);
   const host = found.apply(() => pulumi.output(elsewhere.DOCKER_HOST).apply((host) => host || undefined));

@@ -1,16 +1,25 @@
+import { AsyncLocalStorage } from "node:async_hooks";
 import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { mkdirSync, rmSync, statSync } from "node:fs";
 import { Agent } from "node:http";
 import { connect, type Socket } from "node:net";
-import { tmpdir, userInfo } from "node:os";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { inspect } from "node:util";
 import Docker from "dockerode";
 import { until } from "./until.ts";
 
-/** The Engine at an address as DOCKER_HOST may have it; by default the one that DOCKER_HOST names. */
-export function engineAt(host = process.env.DOCKER_HOST, options: Docker.DockerOptions = {}): Docker {
+const chosen = new AsyncLocalStorage<string | undefined>();
+
+/** As in DOCKER_HOST; undefined for the default socket. */
+export const hostInUse = () => chosen.getStore() || process.env.DOCKER_HOST;
+
+/** For all that `work` does, this is the Engine in use: a program may have its clusters on several. */
+export const onEngine = <T>(host: string | undefined, work: () => Promise<T>) => chosen.run(host, work);
+
+/** The Engine at an address as DOCKER_HOST may have it; by default the one in use. */
+export function engineAt(host = hostInUse(), options: Docker.DockerOptions = {}): Docker {
   if (host?.startsWith("ssh://")) {
     const over = { protocol: "http", host: "docker", agent: agentTo(host) } as const; // the typings lack `agent`
     return new Docker({ ...over, ...options });
@@ -37,10 +46,13 @@ function agentTo(host: string): ReturnType<typeof sshAgent> {
 
 /** Nobody else may connect to what is there. */
 function folder(): string {
-  const own = join(tmpdir(), `postgres-cluster-${userInfo().uid}`);
+  // A socket's path has about a hundred bytes, most of which ssh takes; and ssh reads blanks and colons in its own way.
+  const base = /^[\w/.-]{1,16}$/.test(tmpdir()) ? tmpdir() : "/tmp";
+  const user = process.getuid!();
+  const own = join(base, `postgres-cluster-${user}`);
   mkdirSync(own, { recursive: true, mode: 0o700 });
   const { uid, mode } = statSync(own);
-  if (uid !== userInfo().uid || (mode & 0o077) !== 0) throw new Error(`${own} belongs to somebody else: remove it`);
+  if (uid !== user || (mode & 0o077) !== 0) throw new Error(`${own} belongs to somebody else: remove it`);
   return own;
 }
 

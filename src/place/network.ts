@@ -6,7 +6,7 @@ import type { ClusterPlan, PortPlan } from "../core/plan.ts";
 import type { HostSpec } from "../core/spec.ts";
 import { UserError } from "../core/userError.ts";
 import { unlessAbsent } from "./container.ts";
-import { engineAt } from "./engineAt.ts";
+import { engineAt, hostInUse } from "./engineAt.ts";
 
 /**
  * Throws a UserError if Docker could not make a stack's network, with this subnet if one is declared. Docker itself is asked,
@@ -113,7 +113,7 @@ const takes =
 
 const isWildcard = (address: string) => ["", "0.0.0.0", "::"].includes(address);
 
-const engineIsRemote = () => !/^(unix:|$)/.test(process.env.DOCKER_HOST ?? "");
+const engineIsRemote = () => !/^(unix:|$)/.test(hostInUse() ?? "");
 
 /**
  * Whether this process could listen at an address, since Node's own list lacks those of interfaces without a carrier, such as

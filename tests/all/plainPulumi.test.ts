@@ -9,11 +9,14 @@ import { stackConfigPath } from "../../src/core/spec.ts";
 import { Container } from "../../src/place/container.ts";
 import { withConnection } from "../../src/place/sql.ts";
 import { until } from "../../src/place/until.ts";
+import { findDockerHost } from "../../src/toolchain/engine.ts";
 import { freePorts, TestCluster } from "../integration/support/cluster.ts";
 
 /** Whoever types `pulumi up`, for a stack file or a program of his own, is looked after as with our own commands. */
 const declare = (port: number, more = "") =>
   `{ mode: "quorum", port: ${port}, nodes: [{ name: "pg-1" }, { name: "pg-2" }, { name: "pg-3" }]${more} }`;
+
+const { host: engine } = findDockerHost(process.env);
 
 describe.each([
   ["a stack file", ""],
@@ -22,14 +25,15 @@ describe.each([
   let cluster: TestCluster;
   let port: number;
 
-  /** With further keys, as TypeScript. */
-  const edit = (more: string) => {
+  /** With further keys, as TypeScript; and in a program, with options. */
+  const edit = (more: string, options = "") => {
     if (prefix === "") {
       // biome-ignore lint/security/noGlobalEval: the same text is a program below
       return cluster.configure(eval(`(${declare(port, more)})`));
     }
-    const text = `import { PostgresCluster } from "./components/postgresCluster.ts";
-const cluster = new PostgresCluster("db", ${declare(port, more)});
+    const text = `import * as docker from "@pulumi/docker";
+import { PostgresCluster } from "./components/postgresCluster.ts";
+const cluster = new PostgresCluster("db", ${declare(port, more)}, { ${options} });
 export const { verification, changes } = cluster;
 `;
     writeFileSync(join(cluster.directory, "index.ts"), text);
@@ -74,6 +78,8 @@ export const { verification, changes } = cluster;
       expect(await cluster.pulumi("preview", ...form)).toContain("work_mem = 8MB (was 4MB)");
     }
     edit(", resources: { shmSize: '300MB' }");
+    await expect(up()).rejects.toThrow("public.queue");
+    edit(", resources: { shmSize: '300MB' }", `providers: [new docker.Provider("own", { host: "${engine}" })]`);
     await expect(up()).rejects.toThrow("public.queue");
     expect((await sql(leader, "select count(*)::int as items from public.queue")).items).toBe(1000);
     await sql(leader, "drop table public.queue");
