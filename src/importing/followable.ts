@@ -21,6 +21,14 @@ export const ownTables = `from pg_class c join pg_namespace n on n.oid = relname
   where relkind = 'r' and nspname !~ '^pg_' and nspname <> 'information_schema'
     and not exists (select from pg_depend where classid = 'pg_class'::regclass and objid = c.oid and deptype = 'e')`;
 
+/** Triggers that fire on both sides, each with its `name`, and the statement that ends that, `remedy`. */
+export const firingTwice = {
+  why: "these triggers also fire for replicated rows, so what they do would be done twice",
+  query: `select format('%I on %s', tgname, tgrelid::regclass) as name,
+      format('alter table only %s %s trigger %I', tgrelid::regclass, case tgenabled when 'A' then 'enable' else 'disable' end, tgname) as remedy
+    from pg_trigger where tgenabled in ('A', 'R') and not tgisinternal and tgrelid::regclass::text !~ '^postgres_cluster(_upgrade)?\\.'`,
+};
+
 /** Of table `c`: what PostgreSQL accepts as its replica identity (manual, ALTER TABLE). */
 const uniqueIndex = `(select quote_ident(relname) from pg_index i join pg_class named on named.oid = indexrelid
     where indrelid = c.oid and indisunique and indisvalid and indimmediate and indpred is null and indexprs is null
@@ -126,6 +134,7 @@ interface Facts {
   /** As SQL. */
   readonly unlogged: readonly string[];
   readonly largeObjects: number;
+  readonly triggers: readonly { readonly name: string; readonly remedy: string }[];
 }
 
 /** What only the server itself can say. */
@@ -163,6 +172,7 @@ const facts = `select current_setting('wal_level') as level, pg_is_in_recovery()
      union select relowner ${ownTables}) each(owner) where not pg_has_role(owner, 'usage')) as owners,
   (select name from unnest(array[${serviceNames}]) name where current_setting(name, true) is not null limit 1) as service,
   (select coalesce(json_agg(format('%I.%I', nspname, relname)), '[]') ${ownTables} and relpersistence = 'u') as unlogged,
+  (select coalesce(json_agg(found), '[]') from (${firingTwice.query}) found) as triggers,
   (select count(*) from pg_largeobject_metadata) as "largeObjects"`;
 
 /** Throws one UserError with all that keeps the source from being followed, and what to do about each. `name`: see `publish`. */
@@ -210,6 +220,9 @@ export function faultsOf(found: Facts, { refusal, unidentified = [] }: Trials = 
     found.unlogged.length > 0 &&
       `Changes of unlogged tables are never sent:
 ${found.unlogged.map((table) => `    alter table ${table} set logged;`).join("\n")}`,
+    found.triggers.length > 0 &&
+      `With \`enable always\` or \`enable replica\`, ${firingTwice.why}. For your application's own writes, this changes nothing:
+${found.triggers.map(({ remedy }) => `    ${remedy};`).join("\n")}`,
     found.largeObjects > 0 &&
       `It has ${found.largeObjects} large objects, whose changes PostgreSQL never sends. Copy it without --follow.`,
   ];

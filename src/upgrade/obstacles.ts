@@ -3,7 +3,7 @@ import { paths } from "../core/paths.ts";
 import { type ClusterPlan, withRole } from "../core/plan.ts";
 import { stackConfigPath } from "../core/spec.ts";
 import { formatBytes } from "../core/units.ts";
-import { ownTables } from "../importing/followable.ts";
+import { firingTwice, ownTables } from "../importing/followable.ts";
 import { slotPrefix as ofSubscribers } from "../logical/subscriber.ts";
 import { containerOf } from "../place/cluster.ts";
 import { type Room, reserveOf, roomOf } from "../place/room.ts";
@@ -12,12 +12,7 @@ import { isUsers, type Side, slotPrefix } from "./sides.ts";
 
 /** Things of a database with which it can't follow, or would not work afterwards: `name`, and the statement that mends it, `remedy`. */
 const inDatabases: readonly { readonly why: string; readonly query: string }[] = [
-  {
-    why: "these triggers also fire for replicated rows, so what they do would be done twice",
-    query: `select format('%I on %s', tgname, tgrelid::regclass) as name,
-        format('alter table only %s %s trigger %I', tgrelid::regclass, case tgenabled when 'A' then 'enable' else 'disable' end, tgname) as remedy
-      from pg_trigger where tgenabled in ('A', 'R') and not tgisinternal and tgrelid::regclass::text !~ '^postgres_cluster(_upgrade)?\\.'`,
-  },
+  firingTwice,
   {
     why: "a subscription does not come along; end it, or the import that has made it",
     query: `select subname as name from pg_subscription join pg_database d on d.oid = subdbid

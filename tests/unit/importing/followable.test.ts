@@ -11,7 +11,14 @@ const followable = {
   service: null,
   unlogged: [],
   largeObjects: 0,
+  triggers: [],
 };
+
+test("a trigger that would fire again for the rows that arrive is refused", () => {
+  const remedy = "alter table only public.items enable trigger audit";
+  const triggers = [{ name: "audit on public.items", remedy }];
+  expect(faultsOf({ ...followable, triggers })).toEqual([expect.stringContaining(`\n    ${remedy};`)]);
+});
 
 test("a source that can be followed has no fault, and each fault names its way out", () => {
   expect(faultsOf(followable)).toEqual([]);
