@@ -75,13 +75,21 @@ export async function restoreRows(tools: Toolbox, target: Target, source: Source
     if (!(error instanceof UserError)) throw error;
     if (/could not create unique index/.test(error.message)) throw new UserError(`${error.message}\n${damagedIndex}`);
     if (/violates foreign key constraint/.test(error.message)) throw new UserError(`${error.message}\n${orphans}`);
-    throw error;
+    const [advice] = adviseViews(error.message);
+    throw advice ? new UserError(`${error.message}\n${advice}`) : error;
   });
   await restoreConfigured(tools, target);
   await tools.write("/tmp/rights", await rightsOf(tools, target, "/tmp/dump"));
   await tools.run(`${quietly} /tmp/rights`);
   await takeSettings(tools, target);
 }
+
+export const unfilled = `Materialised views are filled anew by their queries. Mend such a view on the source, and import again. Or leave them all empty, to refresh them later: make a dump (pg_dump -Fc -f old.dump …), and import what this makes of it, old.sql:
+  pg_restore -l old.dump | grep -v ' MATERIALIZED VIEW DATA ' > old.list && pg_restore -L old.list -f old.sql old.dump`;
+
+/** Pure. `said`: pg_restore's errors. */
+export const adviseViews = (said: string): string[] =>
+  /^Command was: REFRESH MATERIALIZED VIEW /m.test(said) ? [unfilled] : [];
 
 const damagedIndex =
   "The source has the same index, and these rows all the same: so that index is damaged, as it can be after an upgrade of the operating system. It also hides them from queries. This finds all: `set enable_indexscan = off; set enable_bitmapscan = off; select COLUMNS from TABLE group by COLUMNS having count(*) > 1`. Remove such rows there, in that session, until `reindex database` finds none, and import again.";

@@ -3,7 +3,7 @@ import pg from "pg";
 import { psqlCommand } from "../core/command.ts";
 import { UserError } from "../core/userError.ts";
 import { configured, dumpConfigured, letImporterConfigure } from "./configured.ts";
-import { dump, leftOut, listScript, restore } from "./copy.ts";
+import { dump, leftOut, listScript, restore, unfilled } from "./copy.ts";
 import { mappingsOf } from "./rights.ts";
 import { type Samples, takeSamples } from "./samples.ts";
 import type { Target } from "./target.ts";
@@ -169,8 +169,7 @@ const noLocale =
 const noPath =
   "PostgreSQL 17 fills materialised views without the search_path of a session. Where a view has a query as text, write names in it with their schema.";
 
-const noConnection =
-  "A view is filled from another server, which has to answer the cluster's containers under the address that `create server` gave it.";
+const noConnection = `A view is filled from another server, which has to answer the cluster's containers under the address that \`create server\` or \`dblink\` has.\n${unfilled}`;
 
 const noFiles =
   "The cluster's servers have only those files for text search that come with PostgreSQL, and none can be added. Import a copy of the source whose text search configurations use one of its own dictionaries, such as german_stem, and that has not the others.";

@@ -7,6 +7,7 @@ import { UserError } from "../core/userError.ts";
 import { librariesOf, withLibraries } from "../databases/libraries.ts";
 import { lacksExtensions, NewerSource, newestReadable } from "./checks.ts";
 import type { Conninfo } from "./conninfo.ts";
+import { adviseViews } from "./copy.ts";
 import {
   editsFor,
   extensionsIn,
@@ -67,7 +68,7 @@ export async function serveDump(
     : `psql -Xq -v ON_ERROR_STOP=1 -U ${user} -d import -o /dev/null -f ${given}`;
   await tools.run(`${load} && rm -rf ${given}`).catch((error: UserError) => {
     throw new UserError(`The dump can't be loaded. Nothing was copied. PostgreSQL says:
-${[error.message, ...adviseArrays(error.message)].join("\n")}`);
+${[error.message, ...adviseArrays(error.message), ...adviseViews(error.message)].join("\n")}`);
   });
   // A superuser needs no rights, and policies don't hold for him: what they have in the dump would not count.
   await forEach((role) => `alter role ${role} nosuperuser`);

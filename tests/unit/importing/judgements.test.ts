@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { NewerSource, whyUnreachable } from "../../../src/importing/checks.ts";
 import { inBatches } from "../../../src/importing/compareAll.ts";
+import { adviseViews } from "../../../src/importing/copy.ts";
 import { rolesIn } from "../../../src/importing/dumpText.ts";
 import { changesOf } from "../../../src/importing/finish.ts";
 import { languageOf } from "../../../src/importing/settings.ts";
@@ -69,4 +70,10 @@ test("schema changes since the copy are named", () => {
     "table public.b has the columns id integer, more text; here id integer",
     "table public.new is new, and has not been followed",
   ]);
+});
+
+test("a view that can't be filled has a way around it", () => {
+  const said = "could not execute query: ERROR:  division by zero\nCommand was: ";
+  expect(adviseViews(`${said}REFRESH MATERIALIZED VIEW public.ratio;`).join()).toContain("pg_restore -L old.list");
+  expect(adviseViews(`${said}CREATE INDEX ratio ON public.plain ((1 / i));`)).toEqual([]);
 });
