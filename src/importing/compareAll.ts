@@ -21,6 +21,14 @@ export const largeObjects = `with recursive pieces as (
       from pieces where size = 1048576)
   select count(distinct oid), coalesce(sum(hashtextextended(concat_ws(' ', oid, place, hash), 0)), 0) from pieces`;
 
+/** Columns whose values are equal in a copy, and mean something else there. Large objects keep their numbers. */
+export const numbered = {
+  why: "tables, types and roles get other numbers, and these columns of the type oid keep the former ones",
+  query: `select format('%s.%I', attrelid::regclass, attname) as name from pg_attribute
+    where attrelid in (select c.oid ${ownTables} and nspname !~ '^postgres_cluster(_upgrade)?$') and attnum > 0
+      and atttypid in ('oid'::regtype, 'oid[]'::regtype) and not exists (select from pg_largeobject_metadata) order by 1`,
+};
+
 const objects = "large objects";
 
 /** Something whose rows are counted and hashed by one query. */

@@ -1,4 +1,5 @@
 import { psqlCommand } from "../core/command.ts";
+import { numbered } from "./compareAll.ts";
 import { nameOf } from "./onSource.ts";
 import { formerOwner } from "./rights.ts";
 import { missingSettings } from "./settings.ts";
@@ -162,7 +163,9 @@ export async function describeDifferences(tools: Toolbox, target: Target): Promi
   const [source, copy] = [thingsIn(there), thingsIn(made)];
   const names = { source: found, target: here, mighty: found.mighty, sameVersion: found.version === here.version };
   const { tablespaces } = found;
+  const columns = (await tools.rows<{ name: string }>("source", numbered.query)).map(({ name }) => name);
   return [
+    ...(columns.length > 0 ? [`Here, ${numbered.why}: ${columns.join(", ")}.`] : []),
     ...(tablespaces.length > 0
       ? [`Nothing is in a tablespace of its own, as some was there: ${tablespaces.join(", ")}.`]
       : []),

@@ -1,6 +1,7 @@
 import { paths } from "../core/paths.ts";
 import { formatBytes } from "../core/units.ts";
 import { UserError } from "../core/userError.ts";
+import { numbered } from "../importing/compareAll.ts";
 import { Toolbox } from "../importing/toolbox.ts";
 import { live as capabilities } from "../live.ts";
 import { copier } from "../nodes/render/patroni.ts";
@@ -141,6 +142,7 @@ async function describeUnsent(live: Side, copy: Server, database: string) {
         `select relation::text from ${schema}.identified where relation::text !~ '^postgres_cluster\\.'`,
         "without a primary key, updates and deletes follow slowly, and not at all with a column such as json",
       )),
+      ...(await ask(numbered.query, numbered.why)),
       ...(await ask(
         "select pubname from pg_publication where puballtables",
         `readers of these publications also get rows of the schema ${schema}`,
