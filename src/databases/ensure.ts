@@ -50,6 +50,9 @@ async function removeUndesired(
     await mend(`database ${name} removed`, async () => {
       const slots = await client.query("select slot_name from pg_replication_slots where database = $1", [name]);
       for (const { slot_name } of slots.rows) await dropSlot(client, slot_name);
+      // Its owner may have made it a template, which PostgreSQL does not drop.
+      const marked = await client.query("select from pg_database where datname = $1 and datistemplate", [name]);
+      if (marked.rowCount) await client.query(`alter database ${pg.escapeIdentifier(name)} is_template false`);
       // Its connections end with it.
       await client.query(`drop database ${pg.escapeIdentifier(name)} with (force)`);
     });
@@ -66,7 +69,7 @@ async function removeUndesired(
   }
 }
 
-async function dropRole(client: Client, { container, ask }: Leader, name: string): Promise<void> {
+async function dropRole(client: Client, { plan, container, ask }: Leader, name: string): Promise<void> {
   const role = pg.escapeIdentifier(name);
   try {
     // That it may connect, `up` may have granted. One transaction, so that it still may if it has to stay.
@@ -90,7 +93,8 @@ async function dropRole(client: Client, { container, ask }: Leader, name: string
       const passed = await ask((there) => there.query<{ revoke: string }>(passedOn, [role]), database);
       const statements = [
         ...passed.rows.map(({ revoke }) => revoke),
-        `reassign owned by ${role} to ${pg.escapeIdentifier(owner)}`,
+        // It may have made that database for itself.
+        `reassign owned by ${role} to ${pg.escapeIdentifier(owner === name ? plan.owner : owner)}`,
         `drop owned by ${role}`,
       ];
       handOver.push(`\n  ${psqlCommand(container.typed("exec"), database, statements)}`);
