@@ -83,6 +83,7 @@ export const databases: Capability = {
   keepSettings: (settings, present, { databases = [] }) => keepLibraries(settings, present, databases),
   edits: (before, after) => [
     ...missingPackages(before.spec, after.spec),
+    ...abandonedJobs(renamed(before.spec, after.spec), after.spec),
     ...namedEdits("databases", before, after),
     ...namedEdits("roles", before, after),
   ],
@@ -122,7 +123,13 @@ function readEach(root: Section<typeof keys>): readonly DatabaseSpec[] {
   const withJobs = databases.filter(({ extensions, remove }) => !remove && extensions.includes("pg_cron"));
   if (withJobs.length > 1) {
     const names = withJobs.map(({ name }) => name).join(", ");
-    root.refuse("databases", `has pg_cron in ${names}`, "one database with it: its jobs can run in others, too");
+    const other = withJobs[1]!.name;
+    const job = `select cron.schedule_in_database('NAME', '0 3 * * *', 'STATEMENT', '${other}', '${other}')`;
+    root.refuse(
+      "databases",
+      `has pg_cron in ${names}`,
+      `one database with it. For jobs in others, as superuser there: ${job}`,
+    );
   }
   return databases;
 }
@@ -177,6 +184,15 @@ function missingPackages({ databases: old = [] }: ClusterSpec, spec: ClusterSpec
         return change("refused", [what], [], `declare it, or { name: ${each}, remove: true }`);
       }),
   );
+}
+
+/** pg_cron runs the jobs of one database alone. */
+function abandonedJobs({ databases: old = [] }: ClusterSpec, { databases = [] }: ClusterSpec): readonly Change[] {
+  const [from, to] = [librariesOf(old).pg_cron, librariesOf(databases).pg_cron];
+  if (!from || !to || from === to || isRemoved(databases, from, "pg_cron")) return [];
+  const what = `pg_cron would move to ${to}, and the jobs that ${from} has would run no more`;
+  const how = `keep it in ${from}; or note them (table cron.job), and give ${from} { name: pg_cron, remove: true }`;
+  return change("refused", [what], [], how);
 }
 
 /** What is no longer declared stays, unless it says `remove`. */

@@ -15,7 +15,11 @@ const preloaded: Readonly<Record<string, (database: string) => Parameters>> = {
   }),
   pg_stat_statements: () => ({}),
   pgaudit: () => ({}),
-  timescaledb: () => ({ "timescaledb.telemetry_level": "off" }),
+  timescaledb: () => ({
+    "timescaledb.telemetry_level": "off",
+    // Debian's edition runs no jobs. Its schedulers would still take a worker for each database, and keep templates from being copied.
+    "timescaledb.max_background_workers": "0",
+  }),
 };
 
 /** By extension, the first database that declares it. */

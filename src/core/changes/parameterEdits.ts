@@ -3,6 +3,13 @@ import { formatNumber, parseNumber, standbyLimits } from "../read/parameters.ts"
 import { type Change, type Cost, change, type Declared, shutsOut } from "./change.ts";
 import { parametersOf } from "./guarantees.ts";
 
+/** Of extensions that a cluster preloads: those of which `pg_settings` says that only a start reads them. */
+const readAtStart = [
+  /^cron\.(?:database_name|enable_superuser_jobs|host|log_run|log_statement|max_running_jobs|timezone|use_background_workers)$/,
+  /^timescaledb\.(?:bgw_launcher_poll_time|max_background_workers)$/,
+  /^pg_stat_statements\.max$/,
+];
+
 export function parameterEdits(before: Declared, after: Declared, node: string): readonly Change[] {
   const [old, now] = [parametersOf(before.plan, node), parametersOf(after.plan, node)];
   const [raised, lowered]: [string[], string[]] = [[], []];
@@ -19,7 +26,8 @@ export function parameterEdits(before: Declared, after: Declared, node: string):
       return shutsOut(change("reload", text, [node], `clients without ${is} can't connect any more`));
     }
     if (standbyLimits.includes(name)) (numberOf(is)! < numberOf(was)! ? lowered : raised).push(name);
-    return change(context === "postmaster" ? "restart" : "reload", text, [node]);
+    const restarts = context === "postmaster" || readAtStart.some((each) => each.test(name));
+    return change(restarts ? "restart" : "reload", text, [node]);
   });
   // There is one restart for all of them; or two: see limitSteps.
   const isAlone = after.plan.scopes.some(({ nodes }) => nodes.length === 1 && nodes[0] === node);

@@ -30,6 +30,26 @@ test("an extension's library is loaded, which needs a restart", () => {
   expect(settingsOf(both).postgresql.parameters.shared_preload_libraries).toBe("auto_explain,pg_cron,pgaudit");
 });
 
+test("pg_cron moves to another database only if its jobs are given up", () => {
+  const shop = { name: "shop", extensions: ["pg_cron"] };
+  const refusals = (...databases: unknown[]) =>
+    compare(withJobs, declared({ databases })).list.filter(({ cost }) => cost === "refused");
+  expect(refusals({ name: "jobs" }, shop)).toMatchObject([{ text: expect.stringContaining("would run no more") }]);
+  expect(refusals({ name: "jobs", extensions: [{ name: "pg_cron", remove: true }] }, shop)).toEqual([]);
+  expect(refusals({ name: "jobs", remove: true }, shop)).toEqual([]);
+});
+
+test("timescaledb leaves the workers to jobs, subscriptions and parallel queries", () => {
+  const { parameters } = settingsOf(declared({ databases: [{ name: "app", extensions: ["timescaledb"] }] })).postgresql;
+  expect(parameters["timescaledb.max_background_workers"]).toBe("0");
+});
+
+test("an extension's parameter that is read at the start alone is said to need a restart", () => {
+  const cost = (parameters: object) => compare(declared({}), declared({ parameters })).list.map((each) => each.cost);
+  expect(cost({ "cron.timezone": "Europe/Vienna" })).toEqual(["restart"]);
+  expect(cost({ "cron.launch_active_jobs": "off" })).toEqual(["reload"]);
+});
+
 test("it stays loaded when nobody declares the extension any more, until its database goes", () => {
   const present = settingsOf(withJobs);
   expect(keepLibraries(settingsOf(declared({})), present, [])).toEqual(present);
