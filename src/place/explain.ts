@@ -44,15 +44,17 @@ const everyday =
 const ofSession = /\[\d+\] \S+@.* FATAL: /;
 
 /**
- * What matters in the log of a container that does not do its work: the last different lines with FATAL or PANIC, and the hints
- * that follow them. Patroni writes dozens of others at each attempt.
+ * What matters in the log of a container that does not do its work: the last different lines with FATAL or PANIC, or of a copy that
+ * failed, and the hints that follow them. Patroni writes dozens of others at each attempt.
  */
 export function complaintsIn(log: string): string[] {
   const lines = log.split("\n");
   const found = new Map<string, string[]>();
   for (const [index, line] of lines.entries()) {
     const [, what] =
-      /((?:FATAL|PANIC): .*|clone: no .*|\b(?:No space left on device|Input\/output error).*)/.exec(line) ?? [];
+      /((?:FATAL|PANIC|pg_basebackup: error): .*|clone: no .*|\b(?:No space left on device|Input\/output error).*)/.exec(
+        line,
+      ) ?? [];
     if (what === undefined || everyday.test(what) || ofSession.test(line)) continue;
     const hint = lines.slice(index + 1, index + 3).filter((each) => /(?:HINT|DETAIL): /.test(each));
     found.delete(what); // the last time counts

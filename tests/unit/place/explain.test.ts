@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { UserError } from "../../../src/core/userError.ts";
-import { explain } from "../../../src/place/explain.ts";
+import { complaintsIn, explain } from "../../../src/place/explain.ts";
 import { ServerUnavailable } from "../../../src/place/sql.ts";
 import { projectDir } from "../../../src/toolchain/project.ts";
 
@@ -28,4 +28,10 @@ test("a file of the project that root has made is no bug, and the way to have it
     denied.message,
     expect.stringContaining(`chown -R "$(id -u):$(id -g)" '${projectDir}'`),
   ]);
+});
+
+test("why a node can't be cloned is said, also if its log has older complaints", () => {
+  const cause = 'pg_basebackup: error: backup failed: ERROR:  could not open file "./dump.sql": Permission denied';
+  const log = ["[99] FATAL:  could not connect to the primary server", "clone: waiting for checkpoint", cause, cause];
+  expect(complaintsIn(log.join("\n"))).toEqual([log[0], cause]);
 });
