@@ -55,6 +55,8 @@ class Direct(urllib.request.HTTPRedirectHandler):
 def post(url: str, message: Message, authority: str = "", timeout: float = 10) -> None:
     """`authority`: another one to trust, as PEM. Raises OSError, HTTPException or ValueError."""
     parts = urlsplit(url)
+    if parts.scheme not in ("http", "https"):  # nobody has looked at one that is a secret
+        raise ValueError("its address does not begin with https://")
     headers = {"Content-Type": "application/json", "User-Agent": "postgres-cluster"}
     if parts.username is not None:
         user = f"{unquote(parts.username)}:{unquote(parts.password or '')}"
@@ -71,12 +73,11 @@ def post(url: str, message: Message, authority: str = "", timeout: float = 10) -
 
 
 def reason_of(error: Exception, url: str) -> str:
-    """Without the address, which is a secret."""
+    """Without any word of the address, which is a secret: an answer may have a part of it, in a form of its own, or be cut off there."""
     said = error.read(200).decode(errors="replace") if isinstance(error, urllib.error.HTTPError) else ""
-    text = " ".join(f"{error} {said}".split())
-    for secret in (url, urlsplit(url).path):
-        text = text.replace(secret, "...") if len(secret) > 1 else text
-    return text
+    text = " ".join(unquote(f"{error} {said}").split())
+    secret = unquote(url).split("://", 1)[-1]
+    return re.sub(r"\w{4,}", lambda word: "..." if word[0] in secret else word[0], text)
 
 
 class Webhook:

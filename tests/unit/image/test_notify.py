@@ -247,3 +247,22 @@ class Posting(unittest.TestCase):
         refused = urllib.error.HTTPError(url, 404, "Not Found", {}, BytesIO(b"no_service"))  # type: ignore[arg-type]
         self.assertEqual(reason_of(refused, url), "HTTP Error 404: Not Found no_service")
         self.assertNotIn("secret", reason_of(ValueError(f"unknown url type: {url!r}"), url))
+
+    def test_no_part_of_the_address_is_told(self) -> None:
+        url = "https://me:hunter2@example.com/hook/s3cretpath?key=s3cretkey"
+        answers = [
+            "Cannot POST /hook/s3cretpath?key=s3cretkey",
+            "no such hook: s3cretpath, of me:hunter2",
+            "see /login?next=%2Fhook%2Fs3cretpath%3Fkey%3Ds3cretkey",
+            f"{'-' * 193} s3cretkey",  # only the beginning of an answer is read
+        ]
+        for answer in answers:
+            refused = urllib.error.HTTPError(url, 404, "Not Found", {}, BytesIO(answer.encode()))  # type: ignore[arg-type]
+            self.assertNotRegex(reason_of(refused, url), "s3cret|hunter2")
+
+    def test_an_address_with_a_typo_is_called_that(self) -> None:
+        for url in ("example.com/s3cret", "me:s3cret@example.com/", '"https://example.com/s3cret"', "https://[/s3cret"):
+            webhook = Webhook(lambda: 1)
+            webhook.use(url)
+            self.assertFalse(webhook.takes(Message("shop", "down", ["a"], "text")))
+            self.assertRegex(webhook.reason, "does not begin with https://|Invalid IPv6 URL")
