@@ -61,7 +61,9 @@ function render(found: ScopeBackups, now = Date.now()): string {
   ]);
   const last = newestWalAt ? ` The last WAL came ${ago(now, new Date(newestWalAt).toISOString())}.` : "";
   const span = !restorableSince
-    ? `Nothing can be restored${fault ? " at the moment" : ""}.`
+    ? backups.length > 0 && damage.length > 0
+      ? "The present can't be restored until a later backup is proven; moments before the damage may be."
+      : `Nothing can be restored${fault ? " at the moment" : ""}.`
     : code === "other past"
       ? "What the cluster writes now can't be restored."
       : fault && !backups.at(-1)?.proof

@@ -70,6 +70,9 @@ function examineLatest(
   if (newest === undefined) return pass("backup", `the first one is under way${doing ? `: ${doing}` : ""}`, where);
   if (restorableSince === undefined) {
     const what = `the repository is damaged: ${damage.slice(0, 3).join(", ")}`;
+    // It begins by itself, as when backups are turned on again, and may take longer than `up` waits.
+    if (!fault && doing?.includes("backup"))
+      return pass("backup", `${damage.slice(0, 3).join(", ")}; the next backup is under way: ${doing}`, where);
     const remedy = `\`${run("backup")} --stack ${stack} --full\`: from then on, every moment can be restored`;
     return fail("backup", what, remedy, where);
   }

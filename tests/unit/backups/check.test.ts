@@ -77,3 +77,12 @@ test("how much WAL waits is said whatever has become of the backup container", (
   const detail = "300 WAL files (4.0 GB) wait for the repository, since 10 min";
   expect(findings).toEqual([expect.objectContaining({ ok: false, check: "archive", detail })]);
 });
+
+test("a gap in the WAL, as when backups were off, is no fault while the backup that ends it is under way", () => {
+  const backup = { label: "", kind: "full", startedAt: 0, endedAt: 0, bytes: 0, storedBytes: 0 } as const;
+  const gap = { backups: [backup], damage: ["3 WAL files are missing"] };
+  const [mended] = examined({ ...gap, doing: "backup: 10 % of 31.3 MB" });
+  expect(mended).toMatchObject({ ok: true, detail: expect.stringMatching(/3 WAL files are missing.*under way/) });
+  for (const more of [{}, { doing: "waits for the cluster" }, { doing: "full backup", fault: "it has failed" }])
+    expect(examined({ ...gap, ...more })).toMatchObject([{ ok: false }]);
+});
