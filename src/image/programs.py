@@ -103,6 +103,17 @@ def runs(argument: str) -> bool:
     return False
 
 
+def end_orphans() -> None:
+    """Those of a postmaster that has died. One that computes or hangs does not notice that, and no server starts while it is there.
+    The logger ends by itself, when it has written the last lines."""
+    for path in glob.glob("/proc/[0-9]*"):
+        with contextlib.suppress(OSError), open(f"{path}/cmdline", "rb") as file:  # it may just end
+            title = file.read().rstrip(b"\0 ")
+            is_orphan = title.startswith(b"postgres: ") and "\nPPid:\t1\n" in read_text(f"{path}/status")
+            if is_orphan and not title.endswith(b": logger"):
+                os.kill(int(os.path.basename(path)), signal.SIGKILL)
+
+
 def be_first_process(server: list[str]) -> None:
     """Goes on in a child. The container's first process passes signals on, reaps orphans, and ends like the child. Besides, it
     keeps a server running."""
@@ -124,6 +135,8 @@ def be_first_process(server: list[str]) -> None:
         if process == child:
             code = os.waitstatus_to_exitcode(status)
             sys.exit(code if code >= 0 else 128 - code)
+        if status != 0:
+            end_orphans()
         if process == beside.pid:
             time.sleep(1)
             beside = subprocess.Popen(server)

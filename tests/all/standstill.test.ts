@@ -124,6 +124,14 @@ test("another node takes over from a primary whose postmaster hangs", async () =
   await soon("another one leads", async () => (await leads(first)) || leads(second));
 });
 
+test("a process that outlives its postmaster keeps no server from starting", async () => {
+  await cluster.shell(
+    primary,
+    "pkill -STOP -f '^postgres: .*: background writer'; kill -9 $(head -1 /var/lib/postgresql/data/postmaster.pid)",
+  );
+  await soon("it runs again", () => has(primary, "pg_stat_wal_receiver").catch(() => false));
+});
+
 test("maintenance mode keeps no server from starting: neither for an edit, nor after a power cut", async () => {
   await cluster.shell(primary, "patronictl pause --wait");
   cluster.configure({ resources: { shmSize: "128MB" } });
