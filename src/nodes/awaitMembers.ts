@@ -50,7 +50,7 @@ export async function awaitMembers(plan: ClusterPlan, patroni: Patroni): Promise
       if (members.length > 0 && members.every(({ state }) => state === "stopped")) await beginAnew(plan, patroni);
       await giveUpOnFullDisk(patroni, members);
       const missing = patroni.scope.nodes.filter((node) => !members.some((each) => each.name === node && serves(each)));
-      if (leader === undefined && missing.length === 0) await takeBack(plan, patroni, members);
+      if (leader === undefined) await takeBack(plan, patroni, members);
       if (leader === undefined || missing.length > 0) return undefined;
       // For some seconds the cluster remembers a node that was there before, and a node the leader that it had.
       const health = await Promise.all(patroni.scope.nodes.map((node) => patroni.ask(node, "GET", "/health")));
@@ -70,7 +70,10 @@ export async function awaitMembers(plan: ClusterPlan, patroni: Patroni): Promise
   );
 }
 
-/** A node that leaves may lead again: it took over from one that stays while the container of that was replaced. */
+/**
+ * A node that leaves may lead again: it took over from one that stays while the container of that was replaced. The proxy leads no client to
+ * it, so this waits for no new node.
+ */
 async function takeBack(plan: ClusterPlan, { scope }: Patroni, members: readonly Member[]): Promise<void> {
   const leaver = members.find(leads)?.name;
   const stays = members.find(({ name, state, role }) => {
