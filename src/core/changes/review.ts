@@ -118,11 +118,15 @@ export function renderChanges({
   return lines.map((line) => `${line}\n`).join("");
 }
 
+/** A refusal begins with the changes that are refused, if there are any. */
+const summaryOf = ({ changes, refusal }: Review) =>
+  renderChanges({ ...changes, list: changes.list.filter(({ cost }) => !refusal || cost !== "refused") });
+
 /** For a terminal. */
 export function renderText(review: Review): string {
-  const { stack, texts, refusal, changes } = review;
+  const { stack, texts, refusal } = review;
   const changed = texts.map(({ name, lines }) => [`${name}:`, ...lines.map((line) => `  ${line}`)].join("\n"));
-  const parts = [`${stack}: ${headline(review)}`, refusal, renderChanges(changes).trimEnd(), ...changed];
+  const parts = [`${stack}: ${headline(review)}`, refusal, summaryOf(review).trimEnd(), ...changed];
   return `${parts.filter(Boolean).join("\n\n")}\n`;
 }
 
@@ -152,8 +156,9 @@ export function renderMarkdown(reviews: readonly Review[]): string {
   return text;
 }
 
-function markdownParts({ stack, refusal, changes, texts }: Review): string[] {
-  const summary = renderChanges(changes);
+function markdownParts(review: Review): string[] {
+  const { stack, refusal, texts } = review;
+  const summary = summaryOf(review);
   return [
     folded(stack, [refusal && fence(refusal), summary && fence(summary)].filter(Boolean).join("\n")),
     ...texts.map(({ name, lines }) => folded(`${stack}: ${name}`, fence(lines.join("\n"), "diff"))),
