@@ -3,6 +3,7 @@ import { isEntrance } from "../core/plan.ts";
 import { type Door, knockAtEach } from "../entrance/clients.ts";
 import { inOne, letConnect, mendRoles } from "../entrance/roles.ts";
 import type { Live, Mend } from "../health/live.ts";
+import { examineNotFreed, findNotFreed } from "./freed.ts";
 import { lookup } from "./pgbouncer.ts";
 import { judgePool, poolProof } from "./proof.ts";
 
@@ -46,12 +47,18 @@ declare module "../health/evidence.ts" {
   interface Evidence {
     /** At each host: its certificate, if it lets clients come as far as that. */
     readonly pool?: readonly Door[];
+    readonly notFreed?: string | undefined;
   }
 }
 
 export const pooling: Live = {
-  look: async (plan) => (plan.pooling ? { pool: await knockAtEach(plan, plan.pooling.port) } : {}),
-  examine: (evidence) => (evidence.pool ? judgePool(evidence, evidence.pool) : []),
+  async look(plan, servers) {
+    if (!plan.pooling) return {};
+    const found = servers.then((each) => findNotFreed(plan, each));
+    const [pool, notFreed] = await Promise.all([knockAtEach(plan, plan.pooling.port), found]);
+    return { pool, notFreed };
+  },
+  examine: (evidence) => (evidence.pool ? [...judgePool(evidence, evidence.pool), ...examineNotFreed(evidence)] : []),
   proof: poolProof as Live["proof"] & {},
   async settle({ plan, scope, ask }, mend) {
     // Also on the nodes of an upgrade, before clients come there.

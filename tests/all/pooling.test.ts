@@ -111,6 +111,18 @@ test("a database that an application makes for itself is there at once", async (
   await client.end();
 });
 
+test("a client that frees its statement by SQL, and so loses its transaction, is told of", async () => {
+  expect((await cluster.try("status")).stdout).not.toContain("could not free");
+  const client = await connect();
+  await client.query("begin");
+  await client.query({ name: "pdo_stmt_01", text: "select 1" });
+  await expect(client.query("DEALLOCATE pdo_stmt_01")).rejects.toThrow("does not exist");
+  await client.end();
+  expect((await cluster.try("status")).stdout).toMatch(
+    /could not free its statement pdo_stmt_01.*\n.*DISABLE_PREPARES/,
+  );
+});
+
 test("objects named like those of the catalogue deceive nobody who looks up a password", async () => {
   const verifier = "md5";
   for (const statement of [
