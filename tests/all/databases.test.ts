@@ -98,6 +98,20 @@ test("declared databases, extensions and roles are there, and go only when that 
   ]);
 });
 
+test("a database goes though it is a template, and its owner's copies are handed over", async () => {
+  await using cluster = await startCluster("async", { nodes, databases: [{ name: "shop" }] });
+  const { shop } = await stringsOf(cluster);
+  await query(shop!, "alter database shop is_template true");
+  await query(shop!, "create database shop_test template shop");
+  cluster.configure({ databases: [{ name: "shop", remove: true }] });
+  const { stdout, stderr } = await cluster.try("up", "--yes");
+  const [, command] = /(docker exec \S+ psql -d shop_test .*)/.exec(stderr + stdout)!;
+  await promisify(execFile)("bash", ["-c", command!]);
+  await cluster.up();
+  const left = "select datname as name, datdba::regrole as owner from pg_database where datname like 'shop%'";
+  expect(await cluster.sql("pg-1", left)).toEqual([{ name: "shop_test", owner: "app" }]);
+});
+
 test("what an owner does to his database takes no rights from the cluster's tools, and is named if it shuts clients out", async () => {
   await using cluster = await startCluster("async", { nodes });
   const app = await cluster.connectionString();

@@ -4,6 +4,7 @@ import Docker from "dockerode";
 import pg from "pg";
 import { expect, test } from "vitest";
 import { addressOf, paths } from "../../src/core/paths.ts";
+import { Container } from "../../src/place/container.ts";
 import { connect } from "../../src/place/sql.ts";
 import { until } from "../../src/place/until.ts";
 import { startCluster, type TestCluster } from "../integration/support/cluster.ts";
@@ -119,6 +120,28 @@ test("another node takes the lead while `up` makes a role", async () => {
   await holder.end();
   expect(await cluster.primary()).toBe(other(first));
   expect(await cluster.sql(other(first), "select from pg_roles where rolname = 'analyst'")).toHaveLength(1);
+});
+
+test("a leader leaves while the other node is replaced: clients do not wait for a new one's copy", async () => {
+  await using cluster = await startCluster("async", { nodes: [{ name: "pg-1" }, { name: "pg-2" }] });
+  const connectionString = await cluster.connectionString();
+  const nodes = [{ name: other(await cluster.primary()) }, { name: "pg-3" }];
+  cluster.configure({ nodes, resources: { shmSize: "300MB" }, baseBackup: { maxRate: "500kB" } });
+  const up = cluster.up();
+  const added = new Container(`${cluster.name}-pg-3`);
+  const writes = async () => {
+    if (!(await added.inspect())?.State.Running) return undefined;
+    const client = new pg.Client({ connectionString, connectionTimeoutMillis: 2_000 }).on("error", () => {});
+    return client.connect().then(
+      () => client.end().then(() => true),
+      () => undefined,
+    );
+  };
+  await until(writes, { timeout: 300_000, interval: 500, onTimeout: () => new Error("no client gets in") });
+  const { exitCode } = await added.exec(["test", "-e", `${paths.dataVolume}/clone.json`]);
+  await up;
+  expect(exitCode, "its copy had ended").toBe(1);
+  await added.run(["test", "-e", `${paths.dataVolume}/clone.json`]);
 });
 
 test("an index whose build an edit cuts off is named before, and afterwards", async () => {
