@@ -2,8 +2,9 @@
 -- each partition has a trigger. OWNER stands for the role that owns the database.
 
 -- On the publisher: gives it to the partitions of published tables that lack it. As one of PostgreSQL's own, it is in no dump, which could
--- be loaded nowhere else, and tools that compare schemas do not drop it.
-create or replace function postgres_cluster.watch_partitions() returns void language plpgsql security definer set search_path = '' as $$
+-- be loaded nowhere else, and tools that compare schemas do not drop it. `disable trigger all` is not meant for it.
+create or replace function postgres_cluster.watch_partitions() returns void language plpgsql security definer
+  set search_path = '' set event_triggers = off as $$
 declare target regclass;
 begin
   for target in
@@ -16,6 +17,9 @@ begin
                       execute function postgres_cluster.send_truncate()', target);
   end loop;
   update pg_trigger set tgisinternal = true where tgfoid = 'postgres_cluster.send_truncate'::regproc and not tgisinternal;
+  for target in select tgrelid from pg_trigger where tgfoid = 'postgres_cluster.send_truncate'::regproc and tgenabled = 'D' loop
+    execute format('alter table %s enable trigger postgres_cluster_truncate', target);
+  end loop;
 end $$;
 
 create or replace function postgres_cluster.send_truncate() returns trigger language plpgsql security definer set search_path = '' as $$
