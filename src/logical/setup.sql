@@ -79,7 +79,11 @@ begin
   execute statement;
 exception
   when foreign_key_violation then
-    execute statement || E'\n not valid'; -- what it refers to is not published
+    begin
+      execute statement || E'\n not valid'; -- what it refers to is not published
+    exception when foreign_key_violation or syntax_error_or_access_rule_violation then -- not every statement can end so
+      raise warning 'left out: rows that it refers to are not here (%)', statement;
+    end;
   when others then
     if postgres_cluster.waits(sqlstate, sqlerrm, statement) then raise; end if;
     raise warning 'left out: % (%)', sqlerrm, statement;

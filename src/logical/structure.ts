@@ -12,6 +12,7 @@ import { type PublishedTable, publishedTables } from "./tables.ts";
 export interface Structure {
   /** As SQL. */
   readonly table: string;
+  readonly partitioned?: boolean;
   readonly columns: Readonly<Record<string, Column>>;
   /** By their names, unique indexes among them, each with the statement that makes it. */
   readonly constraints: Readonly<Record<string, Constraint>>;
@@ -67,7 +68,7 @@ async function findDifferences(publisher: Client, subscriber: Client, tables: re
 }
 
 const structures = `
-  select name as table,
+  select name as table, (select relkind = 'p' from pg_class where oid = relation) as partitioned,
     (select coalesce(jsonb_object_agg(attname, jsonb_build_object('type', format_type(atttypid, atttypmod), 'required', attnotnull,
             'filled', atthasdef or attidentity <> '', 'unsent', attnum = any(unsent))), '{}')
        from pg_attribute where attrelid = relation and attnum > 0 and not attisdropped) as columns,
@@ -113,7 +114,10 @@ export function compareStructure(ours: Structure, copy: Structure): readonly Dif
   const tooMany = Object.entries(copy.constraints).filter(
     ([name, { foreign }]) => differs(name) && (!foreign || name in ours.constraints),
   );
-  const missing = Object.entries(ours.constraints).filter(([name, { unsent }]) => differs(name) && !unsent);
+  // Before PostgreSQL 18, a partitioned table takes no foreign key that is `not valid`.
+  const missing = Object.entries(ours.constraints).filter(
+    ([name, { unsent, foreign }]) => differs(name) && !unsent && !(foreign && copy.partitioned),
+  );
   const risky = Object.entries(copy.constraints).filter(
     ([name, { unsent, check }]) => unsent && check && !differs(name),
   );

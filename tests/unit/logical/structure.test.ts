@@ -67,6 +67,12 @@ test.for([
     table({}),
     ["references b not valid"],
   ],
+  [
+    "a foreign key that a partitioned table lacks",
+    table({}, { f: constraint("references b", true), c: constraint("check (a)") }),
+    { ...table({}), partitioned: true },
+    ["check (a)"],
+  ],
 ] as const)("%s", ([, ours, copy, statements]) => {
   expect(compareStructure(ours, copy).map(({ statement }) => statement)).toEqual(statements);
 });
