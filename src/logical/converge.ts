@@ -10,7 +10,15 @@ import type { LogicalSpec } from "./keys.ts";
 import { findLargeRow } from "./largeRows.ts";
 import { asDeclared, setPublications } from "./publications.ts";
 import { setUp, tryChanges } from "./schemaCopy.ts";
-import { applyFile, authorOf, isSameFile, readSchemaFiles, runDeferred, type SchemaFile } from "./schemaFiles.ts";
+import {
+  applyFile,
+  authorOf,
+  isSameFile,
+  readSchemaFiles,
+  runDeferred,
+  type SchemaFile,
+  transactionsOf,
+} from "./schemaFiles.ts";
 import {
   onPrimary,
   publicationsOf,
@@ -57,24 +65,31 @@ async function converge(
     const author = await authorOf(client, plan.owner);
     const added = await newFiles(client, files);
     const declared = () => setPublications(client, spec);
-    const apply = async () => {
-      say(`${spec.publisher}: applies ${added.map(({ path }) => path).join(", ")}`);
-      for (const file of added) await asDeclared(placeOf(files, file), () => applyFile(client, author, file));
+    const apply = async (together: readonly SchemaFile[]) => {
+      say(`${spec.publisher}: applies ${together.map(({ path }) => path).join(", ")}`);
+      for (const file of together) await asDeclared(placeOf(files, file), () => applyFile(client, author, file));
       await asDeclared("schema", () => runDeferred(client, author));
     };
-    if (added.length === files.length && files.length > 0) {
+    if (added.length === files.length && files.length > 0 && !files.some(({ addsValue }) => addsValue)) {
       // Nobody uses it yet: either everything is accepted, or nothing changes.
-      await inTransaction(publisher, () => apply().then(declared));
+      await inTransaction(publisher, () => apply(added).then(declared));
       return;
     }
     // Locks are held for the shortest time, so everything is tried elsewhere before.
     if (added.length > 0) {
       await tryChanges(plan, client, container, async (trial) => {
-        for (const file of added)
-          await asDeclared(placeOf(files, file), () => applyFile(trial, author, file, { trial: true }));
+        for (const together of transactionsOf(added)) {
+          const commits = together.some(({ addsValue }) => addsValue);
+          // Rows that others refer to are missing here, which must not fail the commit.
+          if (commits) await trial.query("set constraints all immediate");
+          for (const file of together)
+            await asDeclared(placeOf(files, file), () => applyFile(trial, author, file, { trial: true }));
+          if (commits) await trial.query("commit and chain");
+        }
         await setPublications(trial, spec);
       });
-      await patiently(publisher, () => inTransaction(publisher, apply), lockPatience);
+      for (const together of transactionsOf(added))
+        await patiently(publisher, () => inTransaction(publisher, () => apply(together)), lockPatience);
     }
     await patiently(publisher, () => inTransaction(publisher, declared), lockPatience);
   });

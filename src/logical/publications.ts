@@ -225,6 +225,7 @@ const widenIdentity =
 
 function hintFor({ message, detail, hint }: pg.DatabaseError): string | undefined {
   if (message.startsWith("permission denied to create extension")) return addExtension;
+  if (message.startsWith("unsafe use of new value")) return "Add the value in a file of its own, before this one.";
   return detail?.includes("WHERE expression is not part of the replica identity") ? widenIdentity : hint;
 }
 

@@ -31,6 +31,8 @@ export interface SchemaFile {
   readonly path: string;
   readonly text: string;
   readonly parts: readonly Part[];
+  /** Whether it gives an enum a value, which can be used only after a commit. */
+  readonly addsValue: boolean;
 }
 
 /**
@@ -52,11 +54,9 @@ export async function readSchemaFiles(paths: readonly string[]): Promise<readonl
     // What pg_dump writes for psql alone.
     const sql = text.replace(/^[ \t]*\\(?:un)?restrict .*$/gm, "");
     try {
-      return {
-        path,
-        text,
-        parts: partsOf(sql, sql.trim() === "" ? [] : (parseSync(sql).stmts ?? [])),
-      };
+      const statements: readonly Statement[] = sql.trim() === "" ? [] : (parseSync(sql).stmts ?? []);
+      const addsValue = statements.some(({ stmt }) => stmt && "AlterEnumStmt" in stmt && !stmt.AlterEnumStmt.oldVal);
+      return { path, text, parts: partsOf(sql, statements), addsValue };
     } catch (error) {
       if (!hasSqlDetails(error)) throw error;
       const { message, cursorPosition } = error.sqlDetails;
@@ -65,6 +65,13 @@ export async function readSchemaFiles(paths: readonly string[]): Promise<readonl
       throw new UserError(`schema[${index}] = ${path}, line ${line}: ${message}${hint}`);
     }
   });
+}
+
+/** The files of each transaction: as many as can be, so that a failure leaves as little as can be half done. */
+export function transactionsOf(files: readonly SchemaFile[]): readonly (readonly SchemaFile[])[] {
+  if (files.length === 0) return [];
+  const end = files.findIndex(({ addsValue }) => addsValue) + 1 || files.length;
+  return [files.slice(0, end), ...transactionsOf(files.slice(end))];
 }
 
 interface Statement {

@@ -275,6 +275,27 @@ test("migrations: a detached partition is used again with other bounds", async (
   });
 });
 
+test("migrations: keys to a table that is not published, an enum's new value in the next file, and disabled triggers", async () => {
+  const sql = `create schema trips; create type trips.kind as enum ('bus'); create table trips.lands (code text primary key);
+    create table trips.rides (id int primary key, kind trips.kind, land text);
+    create table trips.stops (id int primary key, land text) partition by range (id);
+    create table trips.first partition of trips.stops for values from (0) to (10);
+    create table trips.rest partition of trips.stops default`;
+  stack.declare("trips.sql", sql, { name: "trips", tables: ["trips.rides", "trips.stops"] });
+  stack.declare("train.sql", "alter type trips.kind add value 'train'");
+  stack.declare("rides.sql", "alter table trips.rides alter kind set default 'train'");
+  await stack.cluster.up();
+  await asApplication(`insert into trips.lands values ('de'); insert into trips.rides values (1, default, 'de');
+    insert into trips.stops values (1, 'de'), (11, 'de');
+    alter table trips.rides add constraint known foreign key (land) references trips.lands not valid;
+    alter table trips.rides validate constraint known;
+    alter table trips.stops add foreign key (land) references trips.lands`);
+  const statements = ["alter table trips.first disable trigger all", "truncate trips.first"];
+  await stack.cluster.container("pg-1").run(["psql", "-d", "app", ...statements.flatMap((each) => ["-c", each])]);
+  expect(await stack.faults()).toEqual([]);
+  expect(await stack.onSubscriber("select id from trips.stops")).toEqual([{ id: 11 }]);
+});
+
 test("a function that an index calls never runs as superuser, whatever is done to its table", async () => {
   const sql = `create function who() returns int immutable language plpgsql as $$ begin
       begin
