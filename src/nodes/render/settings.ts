@@ -13,6 +13,8 @@ export const commonSettings = ({
   ...(synchronous && {
     synchronous_node_count: synchronous.number,
     synchronous_mode_strict: synchronous.dataDurability === "required",
+    // Who is elected has every acknowledged row. What else it lacks, such as a bulk load that was still open, is no reason to wait.
+    maximum_lag_on_failover: Number.MAX_SAFE_INTEGER,
   }),
   postgresql: { use_pg_rewind: true, use_slots: true, parameters: { ...defaultParameters, ...parameters } },
   // Patroni would drop them: applications made them themselves.
