@@ -88,8 +88,7 @@ async function begin({ stack, rehearsal }: UpgradeOptions, to: number, prepared:
 }
 
 const withAdvice = (advice: string) => (cause: unknown) => {
-  const isCutOff = /^(Connection terminated|Client has encountered a connection error)/.test((cause as Error).message);
-  throw new UserError(`${isCutOff ? "A server has ended meanwhile." : explain(cause)}\n${advice}`, { cause });
+  throw new UserError(`${explain(cause)}\n${advice}`, { cause });
 };
 
 /** Unless something is in the way. Returns an exit code. */

@@ -30,6 +30,9 @@ export function explain(error: unknown): string {
       .filter(Boolean)
       .join("\n");
   }
+  // Of `pg` as well, and without a code.
+  if (/^(Connection terminated|Client has encountered a connection error)/.test(message))
+    return "A server has ended meanwhile: `status` says how it is.";
   if (address?.endsWith("docker.sock")) return `The Docker Engine does not answer: ${message}`;
   if ((code === "EACCES" || code === "EPERM") && path?.startsWith(`${projectDir}/`))
     return `${message}\nIf a run with sudo has made it, have the files back: sudo chown -R "$(id -u):$(id -g)" '${projectDir.replaceAll("'", "'\\''")}'`;

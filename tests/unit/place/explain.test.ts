@@ -16,6 +16,11 @@ test.each([
     /^PostgreSQL says: the message\n {2}Detail: why\n {2}Hint: how$/,
   ],
   ["a server that is away", new ServerUnavailable("pg-1", "it stops"), /^pg-1: .* connections: it stops$/],
+  [
+    "a server that has gone meanwhile",
+    new Error("Connection terminated unexpectedly"),
+    /^A server has ended .* how it is\.$/,
+  ],
   ["a bug", fault({}), /^Error: the message\n {4}at /],
 ])("what is shown of %s", (_case, error, expected) => {
   expect(explain(error)).toMatch(expected);
