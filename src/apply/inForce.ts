@@ -9,7 +9,9 @@ async function reload({ role, container: name, host, reload = {} }: ContainerPla
   const isFor = (paths: readonly string[]) => paths.some((path) => [...changed].some((each) => each.startsWith(path)));
   if (role === "node" || role === "backup") return reloadNode(container);
   // They read their certificate again by themselves. Several at once would be noticed, and know each other already.
-  if (role === "arbiter" && isFor(host ? ["tls/ca.crt"] : ["tls/ca.crt", "etcd.yml"])) await container.handle.restart();
+  if (role === "arbiter" && isFor(host ? ["tls/ca.crt"] : ["tls/ca.crt", "etcd.yml"])) {
+    await container.handle.restart({ t: 5 }); // without a majority, etcd does not end when it is asked to
+  }
   for (const [signal, paths] of Object.entries(reload)) if (isFor(paths)) await sendSignal(container, signal);
 }
 

@@ -68,7 +68,7 @@ function nextRotation(
   if (passwords && declared.passwords === applied.passwords) raised.passwords = declared.passwords + 1;
   if (certificates && declared.certificates === applied.certificates) raised.certificates = declared.certificates + 1;
   if (ca && finish) {
-    if (declared.ca > applied.ca) throw refusal("The new authority does not sign yet. First:", "--ca");
+    if (declared.ca > applied.ca) throw refusal("No `up` with the new authority has come to its end. First:", "--ca");
     if (underWay) raised.retiredCa = declared.ca - 1;
     else if (declared.retiredCa === applied.retiredCa) throw refusal("No rotation is under way. To begin one:", "--ca");
   } else if (ca && declared.ca === applied.ca) {
