@@ -27,6 +27,8 @@ from wal import SEGMENT, as_lsn, is_file, position, segment
 arguments = sys.argv[1:]
 # In the data directory: the timelines that were left because a person demanded it.
 FORCED = "forced_failovers"
+# And that of handover.py.
+SLOT = "pg_replslot/_archive"
 
 
 def main():
@@ -42,10 +44,21 @@ def main():
     # If this can't rewind, Patroni deletes the data directory: what can't be examined is kept, too.
     if commits is None or commits and (was_forced(fork[0]) or not waited_for_standby(data, commits[0])):
         set_aside(data, *fork, commits or [])
-    finish(rewind(data))
+    finish(rewind(data, slot_to_keep(data, fork[1])))
 
 
-def rewind(data: str) -> subprocess.CompletedProcess[bytes]:
+def slot_to_keep(data: str, fork: str) -> bytes | None:
+    """The state of the slot that keeps WAL for the repository, if that lacks some from before the fork. pg_rewind removes all slots, and a
+    new one comes some seconds after the server's start: a checkpoint meanwhile would recycle that WAL."""
+    waiting = [name[:24] for name in os.listdir(f"{data}/pg_wal/archive_status") if name.endswith(".ready")]
+    if not any(is_file(name) and segment(name) <= position(fork) // SEGMENT for name in waiting):
+        return None
+    with contextlib.suppress(FileNotFoundError), open(f"{data}/{SLOT}/state", "rb") as file:
+        return file.read()
+    return None
+
+
+def rewind(data: str, slot: bytes | None) -> subprocess.CompletedProcess[bytes]:
     """What is half rewound can neither be started nor rewound again. So it has another name meanwhile: if either server goes away, this
     node has no data, and is cloned."""
     aside = f"{data}.rewinding"
@@ -54,6 +67,11 @@ def rewind(data: str) -> subprocess.CompletedProcess[bytes]:
     run("sync", os.path.dirname(data))
     done = subprocess.run(["pg_rewind", *(aside if each == data else each for each in arguments)])
     if done.returncode == 0:
+        if slot:
+            os.makedirs(f"{aside}/{SLOT}", mode=0o700, exist_ok=True)
+            with open(f"{aside}/{SLOT}/state", "wb") as file:
+                file.write(slot)
+            run("sync", f"{aside}/{SLOT}/state", f"{aside}/{SLOT}", f"{aside}/pg_replslot")
         os.rename(aside, data)
     return done
 

@@ -1,5 +1,6 @@
 """Run by image.test.ts."""
 
+import glob
 import os
 import subprocess
 import tempfile
@@ -29,7 +30,7 @@ class CommitsAfter(unittest.TestCase):
 
 
 class Rewinding(unittest.TestCase):
-    def rewind_with(self, script: str) -> list[str]:
+    def rewind_with(self, script: str, slot: bytes | None = None) -> list[str]:
         """What is in the volume afterwards. The script stands in for pg_rewind."""
         with tempfile.TemporaryDirectory() as volume, tempfile.TemporaryDirectory() as programs:
             os.mkdir(f"{volume}/data")
@@ -38,14 +39,31 @@ class Rewinding(unittest.TestCase):
             os.chmod(file.name, 0o700)
             path = mock.patch.dict(os.environ, PATH=f"{programs}:{os.environ['PATH']}")
             with path, mock.patch.object(rewind, "arguments", ["-D", f"{volume}/data"]):
-                rewind.rewind(f"{volume}/data")
-            return os.listdir(volume)
+                rewind.rewind(f"{volume}/data", slot)
+            return sorted(glob.glob("**", root_dir=volume, recursive=True))
 
     def test_what_is_rewound_is_the_data_again(self) -> None:
         self.assertEqual(self.rewind_with('test -d "$2"'), ["data"])
 
     def test_what_is_half_rewound_is_not(self) -> None:
         self.assertEqual(self.rewind_with("exit 1"), ["data.rewinding"])
+
+    def test_a_slot_is_put_back(self) -> None:
+        self.assertIn(f"data/{rewind.SLOT}/state", self.rewind_with("true", b"its state"))
+
+    def test_the_slot_is_kept_only_for_wal_that_waits_from_before_the_fork(self) -> None:
+        def kept(*statuses: str) -> bytes | None:
+            with tempfile.TemporaryDirectory() as data:
+                for path in (f"{rewind.SLOT}/state", *(f"pg_wal/archive_status/{each}" for each in statuses)):
+                    os.makedirs(os.path.dirname(f"{data}/{path}"), exist_ok=True)
+                    with open(f"{data}/{path}", "wb") as file:
+                        file.write(b"its state")
+                return rewind.slot_to_keep(data, "0/15000128")
+
+        self.assertEqual(kept("000000010000000000000015.ready"), b"its state")
+        self.assertIsNone(
+            kept("000000010000000000000015.done", "000000010000000000000016.ready", "00000002.history.ready")
+        )
 
 
 class FormerLead(unittest.TestCase):
