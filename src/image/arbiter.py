@@ -21,6 +21,7 @@ import sys
 import threading
 import time
 import urllib.error
+import urllib.parse
 import uuid
 from collections.abc import Mapping
 from typing import Any
@@ -121,7 +122,7 @@ def start_etcd():
     declared = yaml.safe_load(read_text(configuration()))
     more = {"initial-cluster-token": str(uuid.uuid4())}
     if declared["name"] != "arbiter":
-        more = settle(declared, certificate.to_ask())
+        more = settle(declared)
     write_text("/tmp/etcd.yml", yaml.safe_dump({**declared, **more}))
     # With a few requests a second, several threads mostly wake each other. And after each of its timers, Go looks every 20 µs whether
     # there is more to do: a millisecond will do.
@@ -171,18 +172,40 @@ def others(own: str) -> list[str]:
     return [f"https://{host}" for host in hosts if f"https://{host}" != own]
 
 
-def settle(declared: Mapping[str, Any], context: ssl.SSLContext) -> dict[str, str]:
+def settle(declared: Mapping[str, Any]) -> dict[str, str]:
     """What its configuration needs besides. With another address than before, it is another one to the others."""
     address = declared["initial-advertise-peer-urls"]
     if read_text(ADDRESS, absent=address) != address:
         shutil.rmtree(declared["data-dir"], ignore_errors=True)
     write_text(ADDRESS, address)
-    return {} if os.path.exists(declared["data-dir"]) else join(declared, context)
+    if os.path.exists(declared["data-dir"]):
+        return {}
+    said = False
+    while (more := join(declared, certificate.to_ask())) is None:
+        if not said:
+            said = True
+            say("the others do not have this host in their stack file: its etcd waits until they do")
+        time.sleep(2)
+    return more
 
 
-def join(declared: Mapping[str, Any], context: ssl.SSLContext) -> dict[str, str]:
-    """For an etcd without data."""
+def is_declared(context: ssl.SSLContext, url: str, own: str) -> bool:
+    """Whether the member at `url` knows this host as one of the cluster's: its certificate has the addresses of all. One that was taken out
+    of the stack file, and boots again, still has its own files of before. With its vote, the others could do without one host less."""
+    there, here = urllib.parse.urlsplit(url), urllib.parse.urlsplit(own)
+    with (
+        contextlib.suppress(OSError),
+        socket.create_connection((there.hostname, there.port), timeout=5) as connection,
+        context.wrap_socket(connection, server_hostname=here.hostname),
+    ):
+        return True
+    return False
+
+
+def join(declared: Mapping[str, Any], context: ssl.SSLContext) -> dict[str, str] | None:
+    """For an etcd without data. None while those that answer do not want it."""
     name, own = declared["name"], declared["initial-advertise-peer-urls"]
+    is_refused = False
     for url in others(declared["advertise-client-urls"]):
         members = None
         with contextlib.suppress(OSError):
@@ -193,12 +216,17 @@ def join(declared: Mapping[str, Any], context: ssl.SSLContext) -> dict[str, str]
         is_new = known and not known.get("clientURLs")  # it has never started
         if known and is_new and known.get("name"):  # all have just begun together, and this one comes last
             break
+        if not is_new and not is_declared(context, url, own):
+            is_refused = True
+            continue
         if known and not is_new:
             call(context, url, "cluster/member/remove", {"ID": known["ID"]})
         if not is_new:
             members = call(context, url, "cluster/member/add", {"peerURLs": [own]})["members"]
         cluster = [f"{each.get('name') or name}={peer}" for each in members for peer in each["peerURLs"]]
         return {"initial-cluster": ",".join(cluster), "initial-cluster-state": "existing"}
+    if is_refused:
+        return None
     # All of them must have the same token, which tells them from those of other clusters.
     return {"initial-cluster-token": declared["initial-cluster"], "initial-cluster-state": "new"}
 
@@ -210,6 +238,7 @@ def configuration() -> str:
 
 
 def main():
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))  # while it waits for the others
     etcd = start_etcd()
     stopped = []
     answered = threading.Event()

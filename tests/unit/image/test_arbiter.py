@@ -34,9 +34,13 @@ class Etcd:
         return {"members": self.members}
 
 
-def join(etcd: Etcd | None) -> dict[str, str]:
+def join(etcd: Etcd | None, is_declared: bool = True) -> Any:
     call = etcd.call if etcd else mock.Mock(side_effect=OSError)
-    with mock.patch.object(arbiter, "call", call), mock.patch.object(arbiter, "others", lambda _: ["https://a"]):
+    with (
+        mock.patch.multiple(arbiter, call=call, others=lambda _: ["https://a"]),
+        mock.patch("socket.create_connection"),
+        mock.patch("ssl.SSLContext.wrap_socket", side_effect=None if is_declared else ssl.SSLCertVerificationError),
+    ):
         return arbiter.join(DECLARED, ssl.create_default_context())
 
 
@@ -59,6 +63,12 @@ class Join(unittest.TestCase):
         etcd = Etcd(A, former)
         self.assertEqual(join(etcd), {"initial-cluster": self.existing, "initial-cluster-state": "existing"})
         self.assertEqual([each["ID"] for each in etcd.members], ["1", "9"])
+
+    def test_a_host_that_was_left_gets_no_vote_nor_that_of_its_successor(self) -> None:
+        successor = {"ID": "3", "name": "arbiter-c", "peerURLs": ["https://10.0.0.14:7401"], "clientURLs": ["x"]}
+        for etcd in (Etcd(A), Etcd(A, successor)):
+            self.assertIsNone(join(etcd, is_declared=False))
+            self.assertEqual(etcd.asked, ["cluster/member/list"])
 
     def test_one_that_was_taken_in_and_never_started_goes_on(self) -> None:
         etcd = Etcd(A, {"ID": "3", "peerURLs": ["https://10.0.0.13:7401"]})
