@@ -137,8 +137,8 @@ test("maintenance mode keeps no server from starting: neither for an edit, nor a
   cluster.configure({ resources: { shmSize: "128MB" } });
   expect((await cluster.up()).stderr).toContain("maintenance mode");
   await cluster.shell(primary, "patronictl pause --wait");
-  // The primary first: a commit that it alone had would be kept aside, which is a fault.
-  for (const node of [primary, first, second]) {
+  // Whoever leads since that edit goes first: a commit that it alone had would be kept aside, which is a fault.
+  for (const node of new Set([await cluster.primary(), primary, first, second])) {
     await cluster.shell(node, "cd /var/lib/postgresql/data; : > postmaster.pid; chmod 777 .");
     await handle(node).kill();
   }
