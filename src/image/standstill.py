@@ -3,6 +3,7 @@
 import contextlib
 import logging
 import os
+import re
 import select
 import socket
 import struct
@@ -19,6 +20,7 @@ from programs import read_text
 from psycopg2 import extras
 from replacing import expect, with_slots, wrap
 from steady import steady
+from wal import SEGMENT, as_lsn, segment
 
 logger = logging.getLogger(__name__)
 
@@ -101,24 +103,37 @@ class LeftBehind:
 
     def __init__(self, patroni: Any) -> None:
         self.ha, self.server = patroni.ha, patroni.postgresql
-        self.looks = 0
+        self.looks, self.state = 0, ""
 
     def follow(self, follow: Callable[..., str], *arguments: Any, **options: Any) -> str:
-        self.looks = self.looks + 1 if self.stands_still() else 0
+        self.looks = self.looks + 1 if self.stands_still() and self.server.state == self.state else 0
+        self.state = self.server.state
         if self.looks > self.patience:
             self.looks = 0
-            if any(self.is_removed(lsn) for (lsn,) in self.server.query(WAITS_AT)):
+            if any(self.is_removed(*each) for each in self.waits_at()):
                 return self.ha.reinitialize() or "the primary has no more what this node has missed: it is cloned anew"
         return follow(*arguments, **options)
 
     def stands_still(self) -> bool:
-        if self.ha.cluster.is_unlocked() or self.ha.is_paused() or self.server.state != "running":
+        if self.ha.cluster.is_unlocked() or self.ha.is_paused():
             return False
+        if self.server.state != "running":
+            return self.server.state == "starting"
         return not self.server.is_primary() and self.server.replication_state() != "streaming"
 
-    def is_removed(self, lsn: str) -> bool:
+    def waits_at(self) -> list[tuple[int | None, str]]:
+        """Timeline and LSN; none while it replays. One that was rewound answers only when it has that WAL, and says it in a title."""
+        if self.server.state == "running":
+            return [(self.server.get_replica_timeline(), lsn) for (lsn,) in self.server.query(WAITS_AT)]
+        return [
+            (int(file[1][:8], 16), as_lsn(segment(file[1]) * SEGMENT))
+            for process, title in children(self.server.is_running())
+            # With a child, it is asking the repository.
+            if (file := re.search(r": startup waiting for ([0-9A-F]{24})", title)) and not any(children(process))
+        ]
+
+    def is_removed(self, timeline: int | None, lsn: str) -> bool:
         """Asks for it as the standby does. One that has rows which the primary lacks gets another answer, and is left to `rewind`."""
-        timeline = self.server.get_replica_timeline()
         if not timeline:
             return False
         primary = self.ha.cluster.leader.conn_kwargs(self.server.config.replication)
