@@ -48,7 +48,7 @@ async function planOf(stack: string): Promise<ClusterPlan> {
 }
 
 function render(found: ScopeBackups, now = Date.now()): string {
-  const { scope, doing, fault, code, backups, restorableSince, newestWalAt, damage } = found;
+  const { scope, doing, fault, backups, damage } = found;
   const proven = ({ proof }: Backup) =>
     proof ? `${ago(now, new Date(proof.at).toISOString())}, in ${proof.seconds} s` : "not yet";
   const rows = backups.map((each) => [
@@ -59,25 +59,26 @@ function render(found: ScopeBackups, now = Date.now()): string {
     formatBytes(each.storedBytes),
     proven(each),
   ]);
-  const last = newestWalAt ? ` The last WAL came ${ago(now, new Date(newestWalAt).toISOString())}.` : "";
-  const span = !restorableSince
-    ? backups.length > 0 && damage.length > 0
-      ? "The present can't be restored until a later backup is proven; moments before the damage may be."
-      : `Nothing can be restored${fault ? " at the moment" : ""}.`
-    : code === "other past"
-      ? "What the cluster writes now can't be restored."
-      : fault && !backups.at(-1)?.proof
-        ? "What can be restored is not certain, until a backup is proven."
-        : `Every moment since ${formatMinute(restorableSince)} can be restored.${last}`;
   return [
     `${scope}:`,
     ...(rows.length > 0
       ? [textTable(["backup", "kind", "restorable from", "database", "stored", "proven"], rows)]
       : []),
-    span,
+    spanOf(found, now),
     ...damage.map((each) => `Damaged: ${each}`),
     ...(doing ? [`Now: ${doing}`] : []),
     ...(fault ? [`The last attempt failed: ${fault}`] : []),
     "",
   ].join("\n");
+}
+
+/** What can be restored, in a sentence. */
+function spanOf({ fault, code, backups, restorableSince, newestWalAt, damage }: ScopeBackups, now: number): string {
+  if (!restorableSince && backups.length > 0 && damage.length > 0)
+    return "The present can't be restored until a later backup is proven; moments before the damage may be.";
+  if (!restorableSince) return `Nothing can be restored${fault ? " at the moment" : ""}.`;
+  if (code === "other past") return "What the cluster writes now can't be restored.";
+  if (fault && !backups.at(-1)?.proof) return "What can be restored is not certain, until a backup is proven.";
+  const last = newestWalAt ? ` The last WAL came ${ago(now, new Date(newestWalAt).toISOString())}.` : "";
+  return `Every moment since ${formatMinute(restorableSince)} can be restored.${last}`;
 }

@@ -68,11 +68,12 @@ function examineLatest(
   if (fault && failures > limits.backupFailures) return fail("backup", fault, remedyFor(code, plan, stanza), where);
   const newest = backups.at(-1);
   if (newest === undefined) return pass("backup", `the first one is under way${doing ? `: ${doing}` : ""}`, where);
+  const named = damage.slice(0, 3).join(", ");
   if (restorableSince === undefined) {
-    const what = `the repository is damaged: ${damage.slice(0, 3).join(", ")}`;
+    const what = `the repository is damaged: ${named}`;
     // It begins by itself, as when backups are turned on again, and may take longer than `up` waits.
     if (!fault && doing?.includes("backup"))
-      return pass("backup", `${damage.slice(0, 3).join(", ")}; the next backup is under way: ${doing}`, where);
+      return pass("backup", `${named}; the next backup is under way: ${doing}`, where);
     const remedy = `\`${run("backup")} --stack ${stack} --full\`: from then on, every moment can be restored`;
     return fail("backup", what, remedy, where);
   }
@@ -80,7 +81,7 @@ function examineLatest(
   const proven = backups.findLast(({ proof }) => proof);
   const former = proven ? `, the last one was of ${since(proven.endedAt)}` : "";
   const proof = newest.proof ? `restored to prove it ${since(newest.proof.at)}` : `not proven yet${former}`;
-  const damaged = damage.length > 0 ? `; older ones are damaged: ${damage.slice(0, 3).join(", ")}` : "";
+  const damaged = damage.length > 0 ? `; older ones are damaged: ${named}` : "";
   const { host } = planOf(plan, "backup");
   const here =
     repository?.folder || repository?.s3 ? "" : `; does not survive the loss of ${host ? `host ${host}` : "this host"}`;
