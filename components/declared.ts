@@ -22,11 +22,13 @@ export interface Declared extends Known {
   readonly secrets: Readonly<Record<string, pulumi.Output<string>>>;
 }
 
-/** The names of the clusters that this program has declared so far. */
-const all = new Set<string>();
+/** The names of the clusters that a run of a program has declared so far, by its stack: one process may have many runs. */
+const names = new WeakMap<object, Set<string>>();
 
 export function declaredBy(name: string, args: ClusterArgs | SpecArgs): Declared {
-  all.add(name);
+  const run = pulumi.runtime.getStackResource() ?? names;
+  const all = (names.get(run) ?? new Set<string>()).add(name);
+  names.set(run, all);
   if ("spec" in args) {
     const config = new pulumi.Config();
     return { spec: args.spec, prefix: "", secrets: secretsOf((key) => config.getSecret(key)) };

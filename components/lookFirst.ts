@@ -22,7 +22,7 @@ import { madeByOthers, refuseOlder, refuseStrange, withOthers } from "../src/too
 import { recordedState, removeForgotten } from "../src/toolchain/recover.ts";
 import { refuseOtherEngine } from "../src/toolchain/sameEngine.ts";
 import type { StackState } from "../src/toolchain/state.ts";
-import { refuse } from "./refuse.ts";
+import { isInline, refuse } from "./refuse.ts";
 
 interface Looked {
   readonly found: string;
@@ -88,10 +88,13 @@ async function look(declared: Declared, known: Known): Promise<Looked> {
 
 const anyway = `${allowDataLoss}=1 pulumi up`;
 
-/** Another organization may have a stack of the same name. A backend of one's own has none, and says "organization". */
+/**
+ * Another organization may have a stack of the same name. A backend of one's own has none, says "organization", and may be too old for
+ * projects. But an inline program has no Pulumi.yaml that names its project.
+ */
 function stackInFull(): string {
   const [organization, stack] = [pulumi.getOrganization(), pulumi.getStack()];
-  return organization === "organization" ? stack : `${organization}/${pulumi.getProject()}/${stack}`;
+  return organization === "organization" && !isInline() ? stack : `${organization}/${pulumi.getProject()}/${stack}`;
 }
 
 /** Throws a UserError if this state is not that of the cluster which is there. */
