@@ -6,9 +6,11 @@ import type { ClusterPlan } from "../src/core/plan.ts";
 import { planCluster } from "../src/core/planCluster.ts";
 import type { ClusterSpec } from "../src/core/spec.ts";
 import { onEngine } from "../src/place/engineAt.ts";
+import { refuseOtherChoice } from "./chosenEngine.ts";
 import type { Declared } from "./declared.ts";
 import { lookFirst } from "./lookFirst.ts";
 import { recordEngine } from "./recordEngine.ts";
+import { refuse } from "./refuse.ts";
 
 /** What all parts of a cluster need to know of it. */
 export interface Whole {
@@ -45,7 +47,11 @@ export function begin(
   const plan = planCluster(spec);
   const elsewhere = provider ? { DOCKER_HOST: provider.host.apply((host) => host ?? "") } : {};
   const chosen = pulumi.output(isSpread(spec) ? undefined : elsewhere.DOCKER_HOST);
-  const looked = chosen.apply((host) => onEngine(host, () => lookFirst({ spec, plan }, known)));
+  const look = async () => {
+    if (!isSpread(spec)) await refuseOtherChoice(provider).catch(refuse);
+    return lookFirst({ spec, plan }, known);
+  };
+  const looked = chosen.apply((host) => onEngine(host, look));
   const found = looked.apply((its) => its.found);
   const said = looked.apply((its) => its.said ?? []);
   const host = found.apply(() => pulumi.output(elsewhere.DOCKER_HOST).apply((host) => host || undefined));

@@ -1,7 +1,12 @@
 import { execFileSync } from "node:child_process";
 import * as pulumi from "@pulumi/pulumi";
-import { expect, test } from "vitest";
+import { afterEach, expect, test, vi } from "vitest";
+import { refuseOtherChoice } from "../../../components/chosenEngine.ts";
 import { refuseLater } from "../../../components/plainArgs.ts";
+import { refuse } from "../../../components/refuse.ts";
+import { MockEngine } from "../../integration/support/mockEngine.ts";
+
+afterEach(() => vi.unstubAllEnvs());
 
 test("arguments whose values come later are named, but for secrets", () => {
   const check = (args: object) => () => refuseLater(args, ["backupPassphrase"], "db");
@@ -21,4 +26,27 @@ new PostgresCluster("db", { mode: "async", port: 5460, nodes: [{ name: "pg-1" }]
   const env = { ...process.env, DOCKER_HOST: "unix:///dev/null" };
   const said = execFileSync(process.execPath, ["--input-type=module", "--eval", program], { env, encoding: "utf8" });
   expect(said).toContain("postgresql://app:mocked@127.0.0.1:5460/app");
+});
+
+test("a refusal leaves the process of an inline program alive", async () => {
+  await expect(refuse(new Error("not so"))).rejects.toBeInstanceOf(pulumi.RunError);
+});
+
+test("what only Docker's provider goes by is refused, unless the environment says the same", async () => {
+  await using here = await MockEngine.start({ "GET /info": { ID: "A", Name: "a" } });
+  await using same = await MockEngine.start({ "GET /info": { ID: "A", Name: "a" } });
+  await using other = await MockEngine.start({ "GET /info": { ID: "B", Name: "b" } });
+  vi.stubEnv("DOCKER_HOST", here.host);
+  vi.stubEnv("DOCKER_CONTEXT", "");
+  vi.stubEnv("DOCKER_CERT_PATH", "");
+  const check = (config: Record<string, string>) => {
+    pulumi.runtime.setAllConfig(config);
+    return refuseOtherChoice(undefined);
+  };
+  await check({});
+  await check({ "docker:host": same.host });
+  await expect(check({ "docker:host": other.host })).rejects.toThrow(`export DOCKER_HOST='${other.host}'`);
+  await expect(check({ "docker:certPath": "/tls" })).rejects.toThrow("DOCKER_CERT_PATH='/tls' DOCKER_TLS_VERIFY='1'");
+  vi.stubEnv("DOCKER_CERT_PATH", "/tls");
+  await check({ "docker:certPath": "/tls" });
 });
