@@ -18,6 +18,7 @@ import { containerOf } from "../place/cluster.ts";
 import { unlessSilent } from "../place/container.ts";
 import { prepareFolder } from "../place/folder.ts";
 import { imageOf } from "../place/images.ts";
+import { warnOfOtherNetworks } from "../place/network.ts";
 import { Connections } from "../place/sql.ts";
 import { lossesOfLeaders } from "./losses.ts";
 import { withPresentSettings } from "./present.ts";
@@ -49,7 +50,8 @@ export async function refuseUnready(stack: string): Promise<void> {
 
 /** What makes these changes riskier than they have to be. */
 export async function warningsOf(plan: ClusterPlan, changes: Changes): Promise<readonly string[]> {
-  return (await Promise.all(live.map(async ({ warn }) => (await warn?.(plan, changes)) ?? []))).flat();
+  const warnings = live.map(async ({ warn }) => (await warn?.(plan, changes)) ?? []);
+  return (await Promise.all([...warnings, warnOfOtherNetworks(plan)])).flat();
 }
 
 const nothing: Foreseen = { losses: [], differs: [], found: "" };

@@ -2,10 +2,11 @@ import { createServer } from "node:net";
 import type Docker from "dockerode";
 import { clientHost } from "../core/addresses.ts";
 import { labels } from "../core/labels.ts";
-import type { ClusterPlan, PortPlan } from "../core/plan.ts";
+import { type ClusterPlan, docker, type PortPlan } from "../core/plan.ts";
 import type { HostSpec } from "../core/spec.ts";
 import { UserError } from "../core/userError.ts";
-import { unlessAbsent } from "./container.ts";
+import { containerOf } from "./cluster.ts";
+import { unlessAbsent, unlessSilent } from "./container.ts";
 import { engineAt, hostInUse } from "./engineAt.ts";
 
 /**
@@ -42,6 +43,20 @@ export async function refuseWithoutNetwork(name: string, subnet: string | undefi
     );
   }
   await remove();
+}
+
+/** Of containers that somebody has connected to further networks: nothing declares those, so their successors are not there. */
+export async function warnOfOtherNetworks(plan: ClusterPlan): Promise<readonly string[]> {
+  const warnings = plan.containers.map(async ({ name }) => {
+    const info = await containerOf(plan, name).inspect().catch(unlessSilent);
+    const others = Object.entries(info?.NetworkSettings.Networks ?? {}).filter(([each]) => each !== plan.network);
+    return others.map(([network, { Aliases }]) => {
+      const given = ((Aliases ?? []) as string[]).filter((alias) => !info!.Id.startsWith(alias));
+      const connect = ["network connect", ...given.map((alias) => `--alias ${alias}`), network].join(" ");
+      return `${name} was connected to the network ${network} by hand. Whenever its container is replaced, clients there lose it until: ${docker(plan, connect, name)}\nClients that join the network ${plan.network} need no such thing.`;
+    });
+  });
+  return (await Promise.all(warnings)).flat();
 }
 
 /** After a reboot, or in another network, the machine may have lost the address. Nothing is known of it if the Engine is remote. */

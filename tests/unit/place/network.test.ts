@@ -1,7 +1,10 @@
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
-import { afterAll, beforeAll, expect, test } from "vitest";
-import { type PortBinding, refuseUnusableHere } from "../../../src/place/network.ts";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { planCluster } from "../../../src/core/planCluster.ts";
+import { validateSpec } from "../../../src/core/read/validate.ts";
+import { type PortBinding, refuseUnusableHere, warnOfOtherNetworks } from "../../../src/place/network.ts";
+import { MockEngine } from "../../integration/support/mockEngine.ts";
 
 const server = createServer();
 let port = 0;
@@ -30,4 +33,17 @@ test("a port that somebody else has is refused, and one that the proxy has itsel
 test("an address that the machine lacks is refused, and each of the loopback range is there", async () => {
   await expect(refuse("192.0.2.1", [])).rejects.toThrow("does not have the publishAddress 192.0.2.1");
   await refuse("127.0.0.7", []);
+});
+
+test("a network that was connected by hand is named, with the command that connects the next container", async () => {
+  const Networks = { db: { Aliases: ["db.cluster.internal"] }, shop: { Aliases: ["postgres", "c0018e"] } };
+  const proxy = { Id: "c0018ed7", NetworkSettings: { Networks } };
+  await using engine = await MockEngine.start({ "GET /containers/db-proxy/json": proxy });
+  vi.stubEnv("DOCKER_HOST", engine.host);
+  const config = { mode: "async", nodes: [{ name: "pg-1" }] };
+  const warnings = await warnOfOtherNetworks(
+    planCluster(validateSpec({ stack: "db", config, secure: [], source: "" })),
+  );
+  vi.unstubAllEnvs();
+  expect(warnings).toEqual([expect.stringContaining("docker network connect --alias postgres shop db-proxy")]);
 });
