@@ -20,10 +20,8 @@ from psycopg2 import extras
 from replacing import with_slots, wrap
 from repository import Lead, Unreachable, addresses, archive, connect, entries, entries_since, info, read_history
 from role import connect_here
-from wal import SEGMENT, History, as_lsn, histories, is_file, position, segment
+from wal import SEGMENT, SLOT, History, as_lsn, histories, is_file, position, segment
 
-# No node's slot has such a name.
-SLOT = "_archive"
 DROP = f"select pg_drop_replication_slot(slot_name) from pg_replication_slots where slot_name = '{SLOT}' and not active"
 
 

@@ -149,7 +149,8 @@ def mark(stanza: str) -> Marked:
         (before,) = column(connection, "select pg_current_snapshot()")
         column(other, f"select pg_create_restore_point('{name}')")
         # A snapshot does not list open transactions that are younger than the last one that has ended.
-        (following,) = column(other, "select pg_current_xact_id()")
+        (following,) = column(other, "begin; select pg_current_xact_id()")
+        other.cursor().execute("rollback")  # a commit might be taken for a client's (see `rewind`)
         quiet = before == f"{following}:{following}:"
         if quiet:
             break

@@ -13,7 +13,7 @@ import uuid
 from typing import Any, NamedTuple
 
 from programs import UNHURRIED, Failure, execute, read_text, run, write_text
-from wal import History, is_file, position, restorable_since, segment
+from wal import EMPTY_COMMIT, History, is_file, position, restorable_since, segment
 
 CONFIG = "/etc/postgres-cluster"
 # How many cores pgBackRest uses: few while the cluster's clients need them, all when a user waits for a restore.
@@ -430,6 +430,6 @@ def flush(stanza: str) -> None:
     reach(stanza)
     connection = connect(stanza, "postgres")
     with connection:
-        connection.cursor().execute("select pg_current_xact_id()")
+        connection.cursor().execute(f"set local synchronous_commit = local; {EMPTY_COMMIT}")
     connection.close()
     pgbackrest(stanza, "check", "--archive-timeout=20")

@@ -22,13 +22,16 @@ from typing import Any, NoReturn
 import tablespaces
 from programs import KEEPALIVES, UNHURRIED, execute, read_text, run, write_text
 from replacing import wrap
-from wal import SEGMENT, as_lsn, is_file, position, segment
+from wal import OWN, SEGMENT, SLOT, as_lsn, is_file, position, segment
 
 arguments = sys.argv[1:]
 # In the data directory: the timelines that were left because a person demanded it.
 FORCED = "forced_failovers"
-# And that of handover.py.
-SLOT = "pg_replslot/_archive"
+SLOT_FOLDER = f"pg_replslot/{SLOT}"
+# As pg_waldump has them.
+RECORD = r"rmgr: \w+ .*? tx: +(?P<xid>\d+), lsn: (?P<lsn>\S+), prev \S+, desc: "
+COMMIT = re.compile(RECORD + r"COMMIT(?:_PREPARED)? .*?(?P<at>\d{4}-\d\d-\d\d [\d:]+\.\d+)")
+OWN_MESSAGE = re.compile(RECORD + f'MESSAGE transactional, prefix "{OWN}";')
 
 
 def main():
@@ -53,7 +56,7 @@ def slot_to_keep(data: str, fork: str) -> bytes | None:
     waiting = [name[:24] for name in os.listdir(f"{data}/pg_wal/archive_status") if name.endswith(".ready")]
     if not any(is_file(name) and segment(name) <= position(fork) // SEGMENT for name in waiting):
         return None
-    with contextlib.suppress(FileNotFoundError), open(f"{data}/{SLOT}/state", "rb") as file:
+    with contextlib.suppress(FileNotFoundError), open(f"{data}/{SLOT_FOLDER}/state", "rb") as file:
         return file.read()
     return None
 
@@ -68,10 +71,10 @@ def rewind(data: str, slot: bytes | None) -> subprocess.CompletedProcess[bytes]:
     done = subprocess.run(["pg_rewind", *(aside if each == data else each for each in arguments)])
     if done.returncode == 0:
         if slot:
-            os.makedirs(f"{aside}/{SLOT}", mode=0o700, exist_ok=True)
-            with open(f"{aside}/{SLOT}/state", "wb") as file:
+            os.makedirs(f"{aside}/{SLOT_FOLDER}", mode=0o700, exist_ok=True)
+            with open(f"{aside}/{SLOT_FOLDER}/state", "wb") as file:
                 file.write(slot)
-            run("sync", f"{aside}/{SLOT}/state", f"{aside}/{SLOT}", f"{aside}/pg_replslot")
+            run("sync", f"{aside}/{SLOT_FOLDER}/state", f"{aside}/{SLOT_FOLDER}", f"{aside}/pg_replslot")
         os.rename(aside, data)
     return done
 
@@ -104,10 +107,10 @@ def find_fork():
 
 
 def commits_after(data, timeline, lsn):
-    """Times of the transactions that this server committed after that point, in order; None if their WAL is gone."""
+    """Times of the transactions that this server committed for clients after that point, in order; None if their WAL is gone."""
     names = sorted(filter(is_file, os.listdir(f"{data}/pg_wal")))
     first = position(lsn) // SEGMENT
-    commits = {}
+    commits, own = {}, set()
     for each in range(timeline, int(names[-1][:8], 16) + 1):
         segments = [segment(name) for name in names if int(name[:8], 16) == each]
         if each == timeline and (not segments or segments[0] > first):
@@ -117,11 +120,13 @@ def commits_after(data, timeline, lsn):
         start = lsn if each == timeline else as_lsn(max(segments[0], first) * SEGMENT)
         # It ends with an error where the WAL ends.
         where = [f"--path={data}/pg_wal", f"--timeline={each}", f"--start={start}"]
-        for line in execute("pg_waldump", *where, "--rmgr=Transaction").stdout.splitlines():
-            record = re.search(r"lsn: (\S+),.* desc: COMMIT(?:_PREPARED)? .*?(\d{4}-\d\d-\d\d [\d:]+\.\d+)", line)
+        for line in execute("pg_waldump", *where, "--rmgr=Transaction", "--rmgr=LogicalMessage").stdout.splitlines():
+            if message := OWN_MESSAGE.match(line):
+                own.add(message["xid"])
+            record = COMMIT.match(line)
             # A timeline begins with a copy of the file in which it left the former one.
-            if record and position(record[1]) >= position(lsn):
-                commits[record[1]] = datetime.datetime.fromisoformat(record[2]).replace(tzinfo=datetime.UTC)
+            if record and record["xid"] not in own and position(record["lsn"]) >= position(lsn):
+                commits[record["lsn"]] = datetime.datetime.fromisoformat(record["at"]).replace(tzinfo=datetime.UTC)
     return sorted(commits.values())
 
 

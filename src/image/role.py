@@ -11,6 +11,7 @@ from urllib.parse import urlparse
 import psycopg2
 from replacing import wrap
 from steady import steady
+from wal import EMPTY_COMMIT
 
 # A cluster's, a database's or a role's defaults may be such that Patroni could not ask its own server anything: on a
 # standby, PostgreSQL takes no query under `serializable`.
@@ -44,8 +45,7 @@ FOLLOWS = """select not pg_is_in_recovery() or exists (
 
 
 # A wait for an acknowledgement must end, which is no error: the commit then returns with a warning.
-PROOF = """begin; set local statement_timeout = 1000; set local client_min_messages = warning;
-    select pg_logical_emit_message(true, 'postgres-cluster', 'still leads'); commit"""
+PROOF = f"begin; set local statement_timeout = 1000; set local client_min_messages = warning; {EMPTY_COMMIT}; commit"
 
 
 class Lead:

@@ -11,6 +11,11 @@ SEGMENT = 16 * 1024 * 1024  # bytes of a WAL file
 BEGINS = "begins"
 # Seconds for which a former primary may go on, until it knows that it is none any more.
 LINGERS = 60
+# Has a transaction commit although it writes no row. By this name, `rewind` tells it from those of clients.
+OWN = "postgres-cluster"
+EMPTY_COMMIT = f"select pg_logical_emit_message(true, '{OWN}', '')"
+# The slot that keeps WAL for the repository (see `handover`). No node's slot has such a name.
+SLOT = "_archive"
 
 
 def position(lsn: str) -> int:

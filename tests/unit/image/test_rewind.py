@@ -11,22 +11,39 @@ from unittest import mock
 import rewind
 
 
+def record(xid: int, at: str, said: str) -> str:
+    return f"rmgr: Transaction len (rec/tot):     34/    34, tx: {xid:10}, lsn: {at}, prev 0/00000000, desc: {said}"
+
+
+def commit(xid: int, at: str) -> str:
+    """Its time tells its number."""
+    return record(xid, at, f"COMMIT 2026-12-20 10:00:00.{xid:06} UTC")
+
+
 class CommitsAfter(unittest.TestCase):
-    def test_a_timeline_begins_with_a_copy_of_what_came_before(self) -> None:
+    def found_in(self, *lines: str) -> list[int]:
+        """Of timeline 2, which has left the first one."""
+
         def dump(command: list[str], **_: Any) -> Any:
-            times = {"0/3000100": "10:00:00.1", "0/3000300": "10:00:00.3"} if "--timeline=2" in command else {}
-            lines = [
-                f"rmgr: Transaction lsn: {at}, prev 0/0, desc: COMMIT 2026-12-20 {time} UTC"
-                for at, time in times.items()
-            ]
-            return subprocess.CompletedProcess(command, 0, "\n".join(lines))
+            return subprocess.CompletedProcess(command, 0, "\n".join(lines) if "--timeline=2" in command else "")
 
         with tempfile.TemporaryDirectory() as data, mock.patch("subprocess.run", dump):
             os.mkdir(f"{data}/pg_wal")
             for name in ("000000010000000000000003", "000000020000000000000003"):
                 open(f"{data}/pg_wal/{name}", "w", encoding="utf-8").close()
-            commits = rewind.commits_after(data, 1, "0/3000200")
-        self.assertEqual([each.microsecond for each in commits or []], [300000])
+            return [each.microsecond for each in rewind.commits_after(data, 1, "0/3000200") or []]
+
+    def test_a_timeline_begins_with_a_copy_of_what_came_before(self) -> None:
+        self.assertEqual(self.found_in(commit(7, "0/3000100"), commit(8, "0/3000300")), [8])
+
+    def test_the_commits_of_the_cluster_itself_do_not_count(self) -> None:
+        lines = [
+            record(7, "0/3000300", 'MESSAGE transactional, prefix "postgres-cluster"; payload (0 bytes): '),
+            record(8, "0/3000400", 'MESSAGE transactional, prefix "outbox"; payload (1 bytes): 61'),
+            commit(8, "0/3000500"),
+            commit(7, "0/3000600"),
+        ]
+        self.assertEqual(self.found_in(*lines), [8])
 
 
 class Rewinding(unittest.TestCase):
@@ -49,12 +66,12 @@ class Rewinding(unittest.TestCase):
         self.assertEqual(self.rewind_with("exit 1"), ["data.rewinding"])
 
     def test_a_slot_is_put_back(self) -> None:
-        self.assertIn(f"data/{rewind.SLOT}/state", self.rewind_with("true", b"its state"))
+        self.assertIn(f"data/{rewind.SLOT_FOLDER}/state", self.rewind_with("true", b"its state"))
 
     def test_the_slot_is_kept_only_for_wal_that_waits_from_before_the_fork(self) -> None:
         def kept(*statuses: str) -> bytes | None:
             with tempfile.TemporaryDirectory() as data:
-                for path in (f"{rewind.SLOT}/state", *(f"pg_wal/archive_status/{each}" for each in statuses)):
+                for path in (f"{rewind.SLOT_FOLDER}/state", *(f"pg_wal/archive_status/{each}" for each in statuses)):
                     os.makedirs(os.path.dirname(f"{data}/{path}"), exist_ok=True)
                     with open(f"{data}/{path}", "wb") as file:
                         file.write(b"its state")
