@@ -8,6 +8,7 @@ import signal
 import subprocess
 import sys
 import threading
+import time
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
@@ -19,6 +20,12 @@ CONFIG = Path("/etc/postgres-cluster/pool")
 PATIENCE = 10  # seconds that transactions have to end before the pool does
 FILES = 20_000  # as many as its clients and servers together can have open
 PORT = 8012
+LOOKS_EVERY = 10  # seconds
+
+# What is set for roles and databases, and what else a server tells a client that logs in.
+BEGINNINGS = """select s::text from pg_catalog.pg_db_role_setting s
+    union all select name || '=' || setting from pg_catalog.pg_settings where name in ('client_encoding', 'DateStyle',
+        'default_transaction_read_only', 'IntervalStyle', 'server_version', 'standard_conforming_strings', 'TimeZone') order by 1"""
 
 MEANINGS = {
     "pool_waits_seconds": "For how long the first client in line has been waiting for a connection, by database and role.",
@@ -45,15 +52,49 @@ def settings(files: int, own: Path) -> Path:
     return own
 
 
-def show_pools() -> list[dict[str, Any]]:
-    """Raises psycopg2.Error if PgBouncer does not answer: then neither does this container."""
+def command(text: str) -> list[dict[str, Any]]:
+    """At PgBouncer's console. Raises psycopg2.Error if PgBouncer does not answer: then neither does this container."""
     import psycopg2
 
     with contextlib.closing(psycopg2.connect(port=6432, user="pgbouncer", connect_timeout=3)) as console:
         console.autocommit = True
         cursor = console.cursor()
-        cursor.execute("show pools")
-        return [dict(zip((each.name for each in cursor.description or []), row, strict=True)) for row in cursor]
+        cursor.execute(text)
+        names = [each.name for each in cursor.description or []]
+        return [dict(zip(names, row, strict=True)) for row in cursor] if names else []
+
+
+def read_beginnings() -> Any:
+    """Of the primary. Raises psycopg2.Error."""
+    import psycopg2
+
+    tls = CONFIG.parent / "tls"
+    how = {
+        "sslmode": "verify-full",
+        "sslrootcert": tls / "ca.crt",
+        "sslcert": tls / "node.pem",
+        "sslkey": tls / "node.pem",
+    }
+    server = psycopg2.connect(
+        host="127.0.0.1", user="postgres_cluster_pool", dbname="postgres", connect_timeout=5, **how
+    )
+    with contextlib.closing(server), server.cursor() as cursor:
+        cursor.execute(BEGINNINGS)
+        return cursor.fetchall()
+
+
+def follow_beginnings() -> None:
+    """PgBouncer keeps what a role's first session began with, such as its time zone, and sets that for all later clients, for ever."""
+    import psycopg2
+
+    known = None
+    while True:
+        # Without a primary, nothing changes.
+        with contextlib.suppress(psycopg2.Error):
+            if (now := read_beginnings()) != known:
+                command("reconnect")
+            known = now
+        time.sleep(LOOKS_EVERY)
 
 
 def queues(pools: Sequence[Mapping[str, Any]]) -> list[Metric]:
@@ -69,8 +110,9 @@ def queues(pools: Sequence[Mapping[str, Any]]) -> list[Metric]:
 def main() -> None:
     proxy = subprocess.Popen(["haproxy", "-W", "-f", f"{CONFIG}/haproxy.cfg"])
     pool = subprocess.Popen(["pgbouncer", settings(open_files(FILES), Path("/tmp/pgbouncer.ini"))])
-    tell = lambda: metrics.render(queues(show_pools()), MEANINGS)
+    tell = lambda: metrics.render(queues(command("show pools")), MEANINGS)
     threading.Thread(target=metrics.tell, args=(PORT, tell), daemon=True).start()
+    threading.Thread(target=follow_beginnings, daemon=True).start()
 
     def stop(_signum, _frame):
         pool.send_signal(signal.SIGINT)  # it turns new transactions away

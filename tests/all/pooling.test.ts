@@ -111,6 +111,20 @@ test("a database that an application makes for itself is there at once", async (
   await client.end();
 });
 
+test("new clients begin in the time zone that their database has now", async () => {
+  const zone = async () => {
+    const client = await connect({ database: "shop" });
+    return (await client.query("show timezone").finally(() => client.end())).rows[0].TimeZone;
+  };
+  expect(await zone()).toBe("Etc/UTC");
+  await asSuperuser("alter database shop set timezone = 'Pacific/Auckland'");
+  await until(async () => (await zone()) === "Pacific/Auckland" || undefined, {
+    timeout: 60_000,
+    interval: 1000,
+    onTimeout: () => new Error("the pool keeps the former zone"),
+  });
+});
+
 test("a client that frees its statement by SQL, and so loses its transaction, is told of", async () => {
   expect((await cluster.try("status")).stdout).not.toContain("could not free");
   const client = await connect();
