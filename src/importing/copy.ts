@@ -75,6 +75,7 @@ export async function restoreRows(tools: Toolbox, target: Target, source: Source
     if (!(error instanceof UserError)) throw error;
     if (/could not create unique index/.test(error.message)) throw new UserError(`${error.message}\n${damagedIndex}`);
     if (/violates foreign key constraint/.test(error.message)) throw new UserError(`${error.message}\n${orphans}`);
+    if (/violates check constraint/.test(error.message)) throw new UserError(`${error.message}\n${unchecked}`);
     const [advice] = adviseViews(error.message);
     throw advice ? new UserError(`${error.message}\n${advice}`) : error;
   });
@@ -96,6 +97,9 @@ const damagedIndex =
 
 const orphans =
   "The source has the same foreign key, and rows that refer to nothing all the same, as after a delete with triggers off. Other keys may have such rows, too. Remove them there; or keep them: drop the key there, and add it again as above, with `not valid` at its end. Then import again.";
+
+const unchecked =
+  "The source has the same check, and this row all the same: a check is only made when a row is written, and may ask for the time, or call a function that has changed since. Mend such rows there; or keep them: drop the check there, and add it again with `not valid` at its end. Then import again.";
 
 /** Neither vacuumdb nor, later, autovacuum looks at them as a whole. One with a foreign partition would ask another server. */
 const partitioned = `select format('analyze %s', oid::regclass) from pg_class c where relkind = 'p' and not relispartition
