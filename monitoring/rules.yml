@@ -100,6 +100,13 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }}: {{ $labels.instance }} has applied nothing of the publisher's for {{ $value | humanizeDuration }}"
           description: "why, and what to do: npm run verify -- --stack {{ $labels.cluster }}"
+      - alert: PostgresImportStands
+        expr: postgres_cluster_import_stands_seconds > 60
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.cluster }}: {{ $labels.database }} has applied nothing of the server that it follows for {{ $value | humanizeDuration }}, and that server keeps all its WAL meanwhile"
+          description: "`docker logs --tail 50 {{ $labels.cluster }}-{{ $labels.instance }}` says why. If that server was away, this ends by itself; otherwise give up, and import anew: npm run import -- --stack {{ $labels.cluster }} --into {{ $labels.database }} --abandon"
       - alert: PostgresDatabaseClosed
         expr: postgres_cluster_database_closed > 0
         labels:

@@ -165,6 +165,13 @@ const warnings: Rules = {
     says: "{instance} has applied nothing of the publisher's for {value}",
     remedy: `why, and what to do: ${run("verify")} --stack {cluster}`,
   },
+  PostgresImportStands: {
+    check: "import",
+    measure: "import_stands_seconds",
+    above: minute,
+    says: "{database} has applied nothing of the server that it follows for {value}, and that server keeps all its WAL meanwhile",
+    remedy: `\`{log}\` says why. If that server was away, this ends by itself; otherwise give up, and import anew: ${run("import")} --stack {cluster} --into {database} --abandon`,
+  },
   PostgresDatabaseClosed: {
     check: "closed",
     measure: "database_closed",

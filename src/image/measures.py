@@ -43,6 +43,7 @@ MEANINGS = {
     "wal_senders_used_ratio": "Share of the WAL senders in use, while a consumer has several that read from no lasting slot.",
     "replay_lag_seconds": "On a standby: since the last commit that it has replayed, while there is more to replay.",
     "subscription_stands_seconds": "On a subscriber: for how long no worker that applies changes has lasted, as far as was seen.",
+    "import_stands_seconds": "The same, of a database that follows the server from which it is imported.",
     "slot_kept_bytes": "WAL that a slot holds back.",
     "slot_kept_ratio": "The same, as a share of what it may; 1 if the slot is lost.",
     "archive_waiting_seconds": "On a primary: for how long the oldest WAL file has been waiting for the repository.",

@@ -42,8 +42,9 @@ union all (select 'prepared_transaction_seconds', json_build_object('database', 
     'transaction', quote_literal(gid)), extract(epoch from now() - prepared)
   from here, pg_prepared_xacts where not standby and prepared < now() - interval '10 s' order by prepared limit 1)
 union all select 'waiting', json_build_object('pid', pid, 'since', xact_start), 0 from client where wait_event = 'SyncRep'
-union all select 'unapplied', json_build_object('subscription', subname), 0 from here, pg_subscription s
-  where not standby and subenabled and starts_with(subname, 'subscriber_') and not exists (
+union all select case subname when 'postgres_cluster_import' then 'unimported' else 'unapplied' end,
+    json_build_object('database', datname), 0 from here, pg_subscription s join pg_database d on d.oid = subdbid
+  where not standby and subenabled and subname ~ '^(subscriber_|postgres_cluster_import$)' and not exists (
     select from pg_stat_subscription join pg_stat_activity using (pid)
       where subid = s.oid and worker_type = 'apply' and backend_start < now() - interval '3 s')
 union all select 'database_closed', json_build_object('database', datname, 'how', how, 'statement', statement), 1
@@ -121,6 +122,7 @@ ALWAYS = [
     "lock_waits_seconds",
     "prepared_transaction_seconds",
     "wal_senders_used_ratio",
+    "import_stands_seconds",
 ]
 
 
@@ -155,6 +157,8 @@ class Server:
             if any(each.value > 0.75 for each in sequences):  # somebody may be mending it
                 self.sequences.hurry(60)
             found += sequences
+        stands = self.longest("unimported", found)
+        found += [Metric("import_stands_seconds", stands, each.labels) for each in found if each.name == "unimported"]
         none = [Metric(name, 0) for name in always if all(each.name != name for each in found)]
         commits = Metric("commit_waits_seconds", self.longest("waiting", found))
         return [*found, *none, *sizes, commits, Metric("subscription_stands_seconds", self.longest("unapplied", found))]

@@ -1,8 +1,11 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import pg from "pg";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import type { Status } from "../../src/health/status.ts";
 import { withConnection } from "../../src/place/sql.ts";
+import { until } from "../../src/place/until.ts";
 import { runCommand } from "../../src/toolchain/run.ts";
 import { startCluster, type TestCluster } from "../integration/support/cluster.ts";
 import {
@@ -191,6 +194,26 @@ test("a database that is written to is followed, until its clients move", async 
   const where = ["run", "--rm", "--network", "host", "--env", "PGPASSWORD", formerImage, "sh", "-c", reopen];
   await runCommand("docker", where, { env: { ...process.env, PGPASSWORD: formerPassword } });
   expect(await insert()).toEqual([]);
+});
+
+test("a followed database that gets no changes any more is a fault, with a way out", async () => {
+  const client = await former.connect();
+  await client.query("create database small");
+  await client.end();
+  const from = former.address.replace(/shop$/, "small");
+  const small = new pg.Client({ connectionString: from });
+  await small.connect();
+  await small.query("create table notes (id int primary key)");
+  await cluster.run("import", "--from", from, "--into", "small", "--follow");
+  await small.query("alter table notes add note text; insert into notes values (1, 'new')").finally(() => small.end());
+  const fault = async () => {
+    const { faults }: Status = JSON.parse((await cluster.try("status", "--json")).stdout);
+    return faults.find(({ check }) => check === "import");
+  };
+  const found = await until(fault, { timeout: 180_000, interval: 5000, onTimeout: () => new Error("no fault") });
+  expect(found.remedy).toContain("--into small --abandon");
+  await cluster.run("import", "--into", "small", "--abandon");
+  expect(await fault()).toBeUndefined();
 });
 
 test("dumps of every format, and the volume of a server that is gone", async () => {

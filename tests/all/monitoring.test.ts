@@ -122,6 +122,7 @@ const rest: Readonly<Record<string, readonly [series: string, bad: number, good:
   PostgresSequence: ["postgres_cluster_sequence_used_ratio", 0.97, 0.1],
   PostgresSequenceRunsOut: ["postgres_cluster_sequence_used_ratio", 0.97, 0.1],
   PostgresSubscriptionStands: ["postgres_cluster_subscription_stands_seconds", 90, 0],
+  PostgresImportStands: ["postgres_cluster_import_stands_seconds", 90, 0],
   PostgresDatabaseClosed: ["postgres_cluster_database_closed", 1, 0],
   PostgresSendersTaken: ["postgres_cluster_wal_senders_used_ratio", 0.8, 0],
   PostgresPoolWaits: ["postgres_cluster_pool_waits_seconds", 40, 0],
