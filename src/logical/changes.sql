@@ -305,6 +305,15 @@ begin
   perform set_config(key, value, true) from jsonb_each_text(session) where key in ('search_path', 'standard_conforming_strings');
 end $$;
 
+-- What sends and runs statements belongs to the database's owner, so that it has no more rights than he. It would go with the rest.
+create or replace function postgres_cluster.keep_own() returns event_trigger language plpgsql set search_path = '' as $$
+begin
+  if exists (select from pg_event_trigger_dropped_objects() where object_type = 'function' and schema_name = 'postgres_cluster') then
+    raise dependent_objects_still_exist using message = 'this would also drop what brings schema changes to subscribers',
+      hint = 'To begin anew, drop your schemas: `drop schema public cascade; create schema public`. Then make the tables again, and run `up`.';
+  end if;
+end $$;
+
 -- What subscribers do with it. The owner's statements call these functions, which do what only a superuser can.
 
 -- Roles that a schema refers to, without any right of their own.
@@ -352,6 +361,8 @@ drop event trigger if exists postgres_cluster_changes;
 create event trigger postgres_cluster_changes on ddl_command_end execute function postgres_cluster.send_change();
 drop event trigger if exists postgres_cluster_drops;
 create event trigger postgres_cluster_drops on sql_drop execute function postgres_cluster.send_change();
+drop event trigger if exists postgres_cluster_keeps;
+create event trigger postgres_cluster_keeps on sql_drop when tag in ('DROP OWNED') execute function postgres_cluster.keep_own();
 drop event trigger if exists postgres_cluster_rewrites;
 create event trigger postgres_cluster_rewrites on table_rewrite execute function postgres_cluster.note_rewrite();
 drop event trigger if exists postgres_cluster_extensions;

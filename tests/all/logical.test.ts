@@ -328,6 +328,10 @@ test("tables that were made without a word are named, and `up` makes and copies 
   expect(await stack.onSubscriber(`select id from "Sales"."New One"`)).toEqual([{ id: 1 }]);
 });
 
+test("the owner can't drop what sends his changes, along with all else that he owns", async () => {
+  await expect(asApplication("drop owned by current_user cascade")).rejects.toThrow("brings schema changes");
+});
+
 test("`up` fails while a subscriber differs, also without an edit", async () => {
   await stack.onSubscriber("delete from users");
   expect(await stack.refused()).toMatch(/is missing/);
