@@ -28,7 +28,8 @@ export async function awaitMembers(plan: ClusterPlan, patroni: Patroni): Promise
     const line = `${node}: ${what}`;
     if (now.get(node) !== line) say(line);
     now.set(node, line);
-    said.add(line);
+    // A copy that fails may say something else each time, such as the number of its process.
+    said.add(line.replace(/: .*; tries again after (\d+ s)$/s, ": $1"));
   };
   /** Those to whom the leader does not stream yet, and how many bytes the last one lacks. */
   let behind: readonly string[] = [];
@@ -39,8 +40,12 @@ export async function awaitMembers(plan: ClusterPlan, patroni: Patroni): Promise
       const leader = members.find((each) => leads(each) && patroni.scope.nodes.includes(each.name));
       for (const member of members) {
         const { name, state, tags } = member;
-        if (state === "creating replica") tell(name, await cloning(patroni.container(name)));
-        else if (tags?.waits_for) tell(name, `waits for ${tags.waits_for}`);
+        if (state === "creating replica") {
+          const copy = await cloning(patroni.container(name));
+          // What a node says at the first look may have been mended since.
+          if (now.has(name) && now.get(name) !== `${name}: ${copy}`) giveUpWithoutSlot(name, copy);
+          tell(name, copy);
+        } else if (tags?.waits_for) tell(name, `waits for ${tags.waits_for}`);
         else if (behind.includes(name) && state === "streaming") tell(name, "has to catch up with its leader");
         else tell(name, leads(member) ? "leads" : state);
       }
@@ -95,6 +100,13 @@ async function cloning(node: Container): Promise<string> {
     );
   }
   return progress?.stdout || "creating replica";
+}
+
+/** PostgreSQL's hint alone leads nowhere: parameters are applied only once all nodes follow. */
+function giveUpWithoutSlot(node: string, copy: string): void {
+  if (!copy.includes("all replication slots are in use")) return;
+  throw new UserError(`${node} can't be copied: all replication slots of its leader are in use.
+Drop one that nobody needs (\`verify\` lists them), and run \`up\` again. Or take ${node} out of \`nodes\`, raise \`max_replication_slots\` in \`parameters\`, run \`up\`, and then add it again.`);
 }
 
 /**

@@ -2,8 +2,8 @@ import { run, runUp } from "../core/command.ts";
 import { docker, type ScopePlan, slotOf } from "../core/plan.ts";
 import { formatBytes } from "../core/units.ts";
 import { limits } from "../health/alerts.ts";
-import { type Evidence, serverOf, writableNodes } from "../health/evidence.ts";
-import { type Finding, fail, pass } from "../health/finding.ts";
+import { declaredSettings, type Evidence, serverOf, writableNodes } from "../health/evidence.ts";
+import { type Finding, fail, note, pass } from "../health/finding.ts";
 import type { Live } from "../health/live.ts";
 import { type Rows, readRows } from "../health/rows.ts";
 import { slotPrefix } from "../logical/subscriber.ts";
@@ -65,7 +65,16 @@ export function examineSlots(evidence: Evidence, scope: ScopePlan): Finding[] {
   const said = slots
     .map(({ name }) => name)
     .filter((name) => evidence.plan.slots.some((slot) => slot.name === name && !slot.remove));
-  return [...found, ...declared, ...examineLeftBehind(evidence, scope, said)];
+  const full = primary ? examineRoom(evidence, scope, primary, slots.length) : [];
+  return [...found, ...declared, ...full, ...examineLeftBehind(evidence, scope, said)];
+}
+
+/** Each node takes one as well, so consumers can take the place of the next. */
+function examineRoom(evidence: Evidence, scope: ScopePlan, primary: string, used: number): Finding[] {
+  if (used < Number(declaredSettings(scope).all.postgresql.parameters.max_replication_slots)) return [];
+  const what = `all ${used} replication slots are in use, so no node, subscriber or consumer can be added`;
+  const remedy = `raise \`max_replication_slots\` in \`parameters\`; or for one that nobody needs: ${dropSlot(evidence, "NAME", primary)}`;
+  return [note("slots", what, remedy, primary)];
 }
 
 const dropSlot = ({ plan }: Evidence, name: string, primary: string): string =>

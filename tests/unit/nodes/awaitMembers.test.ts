@@ -48,6 +48,30 @@ test("a standby that still streams from the former leader is waited for", async 
   expect(look).toBe(2);
 });
 
+/** A new node that says one of these at each look, and then the last one for ever. */
+function copying(...said: string[]) {
+  let look = -1;
+  return {
+    scope: { name: "unit", nodes: ["pg-1", "pg-2"] },
+    members: async () => {
+      if (++look === said.length) throw new Error("still waits");
+      return [
+        { name: "pg-1", role: "leader", state: "running" },
+        { name: "pg-2", role: "replica", state: "creating replica" },
+      ];
+    },
+    container: (name: string) => localShell(`${name} ${said} ${look}`, { cat: `printf %s '${said[look]}'` }),
+  } as unknown as Patroni;
+}
+
+test("`up` does not wait for a node that gets no slot, unless that was before it began", async () => {
+  const failed = "ERROR:  all replication slots are in use; tries again after 60 s";
+  await expect(awaitMembers({} as ClusterPlan, copying("base backup", failed))).rejects.toThrow(
+    "take pg-2 out of `nodes`, raise `max_replication_slots`",
+  );
+  await expect(awaitMembers({} as ClusterPlan, copying(failed, failed, "base backup"))).rejects.toThrow("still waits");
+});
+
 test("a node's new container does not depend on a later node whose host is away", async () => {
   const away = `unix://${import.meta.dirname}/no-engine.sock`;
   const environment = { CONTAINER: "unit-pg-1", NODE: "pg-1", LATER: "unit-pg-2", ENGINES: away, DOCKER_HOST: away };

@@ -31,6 +31,16 @@ test("what to do about a consumer's slot depends on whether it still lives, and 
   expect(remedyOf({ name: "subscriber_pg_2", active: false, status: "lost" })).toMatch(/^`npm run up/);
 });
 
+test("it is noted when no slot is left", () => {
+  const remedies = (length: number) => {
+    const slots = Array.from({ length }, (_, index) => ({ name: `own${index}`, kept: 0, left: null }));
+    const evidence = { plan, servers: { "pg-1": { standby: false, slots } } } as unknown as Evidence;
+    return examineSlots(evidence, plan.scopes[0]!).flatMap(({ check, remedy }) => (check === "slots" ? [remedy] : []));
+  };
+  expect(remedies(19)).toEqual([]);
+  expect(remedies(20)).toEqual([expect.stringContaining("raise `max_replication_slots`")]);
+});
+
 test("a preview says that a slot can't get another database or plugin", () => {
   const declared = (text: string) => {
     const spec = validateSpec(parseStackFile("unit", text));
