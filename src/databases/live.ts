@@ -81,6 +81,8 @@ function examineOwners({ name, owner, foreign }: Database, exec: string, primary
   const some = foreign.slice(0, 5).map((table) => `${table.name} (${table.owner})`);
   const more = foreign.length > 5 ? `, and ${foreign.length - 5} more` : "";
   const what = `${owner}, who owns the database ${name}, can't change these tables of others there: ${some.join(", ")}${more}`;
-  const statements = foreign.map((table) => `alter table ${table.name} owner to ${owner}`);
+  const schemas = new Set(foreign.flatMap(({ closedSchema }) => (closedSchema ? [`schema ${closedSchema}`] : [])));
+  const things = [...schemas, ...foreign.map((table) => `table ${table.name}`)];
+  const statements = things.map((thing) => `alter ${thing} owner to ${owner}`);
   return [{ ...pass("owners", what, primary), remedy: `if that is not meant: ${psqlCommand(exec, name, statements)}` }];
 }

@@ -21,8 +21,8 @@ export interface Database {
   readonly unlogged: readonly string[];
   /** From which somebody reads changes, and which no other node has. */
   readonly slots: readonly string[];
-  /** Tables that its owner can't change, since they are somebody else's, with whose. */
-  readonly foreign: readonly { readonly name: string; readonly owner: string }[];
+  /** Tables that its owner can't change, since they are somebody else's, with whose, and their schema if that keeps him out. */
+  readonly foreign: readonly { readonly name: string; readonly owner: string; readonly closedSchema?: string | null }[];
   /** Indexes that are not valid, and on whose table nobody works who could make them so. */
   readonly invalid?: readonly string[];
   /** Its owner, as SQL. */
@@ -43,7 +43,8 @@ select jsonb_build_object(
   'slots', ${list(`select slot_name::text from pg_replication_slots where database = datname
     and not failover and not temporary and wal_status <> 'lost'`)},
   'owner', datdba::regrole::text,
-  'foreign', ${list(`select jsonb_build_object('name', c.oid::regclass::text, 'owner', relowner::regrole::text) from pg_class c
+  'foreign', ${list(`select jsonb_build_object('name', c.oid::regclass::text, 'owner', relowner::regrole::text,
+      'closedSchema', case when not has_schema_privilege(datdba, relnamespace, 'usage') then relnamespace::regnamespace::text end) from pg_class c
     where relkind in ('r', 'p', 'v', 'm', 'f') and c.oid >= 16384 and not pg_has_role(datdba, relowner, 'usage')
       and relnamespace::regnamespace::text !~ '^(pg_|postgres_cluster(_upgrade)?$)' and not exists (select from pg_depend
         where classid = 'pg_class'::regclass and objid = c.oid and deptype = 'e')`)},

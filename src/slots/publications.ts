@@ -40,7 +40,12 @@ export const examinePublications = ({ plan, publications = [] }: Pick<Evidence, 
     const psql = (statements: readonly string[]) => psqlCommand(docker(plan, "exec", node), database, statements);
     const nothing = `so whoever reads from slot ${slots.join(", ")} gets no changes`;
     if (!hasPublication) {
-      const drop = psql(slots.map((name) => `select pg_drop_replication_slot($$${name}$$)`));
+      const drop = psql(
+        slots.map(
+          (name) =>
+            `select pg_drop_replication_slot(slot_name) from pg_replication_slots where slot_name = $$${name}$$`,
+        ),
+      );
       const anew = `the reader begins anew, since a new publication does not bring what was missed. Stop it; then: ${drop}; ${run("up")} --stack ${plan.stack}`;
       return [fail("publication", `${database} has no publication, ${nothing}`, anew, node)];
     }
