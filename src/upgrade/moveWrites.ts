@@ -6,6 +6,7 @@ import { until } from "../place/until.ts";
 import type { Progress } from "../toolchain/run.ts";
 import { awaitCalm, endClients, holdClients, says } from "./clients.ts";
 import { prepareConsumers } from "./consumers.ts";
+import { analyze } from "./copy.ts";
 import { note, notesOf, open } from "./entrance.ts";
 import { failuresOf } from "./follow.ts";
 import { schema } from "./publish.ts";
@@ -50,6 +51,9 @@ export async function prepareMove(
   const [carriers, consumers] = await progress.step("Preparing the pause", async (update) => {
     await each(pairs, ({ from, to }) => takeShared(from, to, "rollback"));
     const carriers = await each(links, (link) => carry(link, link.tools));
+    // Autovacuum makes none for an index or a partitioned table that came since the copy, and others only after a while.
+    update("statistics");
+    for (const { tools } of links) await analyze(tools, "target");
     const consumers = await each(pairs, (pair) => prepareConsumers(pair, update));
     const keep = async (to: Side, database: string, slot: string) =>
       createSlot(

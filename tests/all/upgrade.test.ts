@@ -137,6 +137,8 @@ test.each([
   expect(errors).toEqual([]);
   expect(await versionAt(pooled)).toBe(version);
   expect(await state()).toBe(before);
+  // Too small for autovacuum, and made while this version followed.
+  expect(await psql(cluster, `select count(*) from pg_stats where tablename = 'own${n}'`)).toBe("2");
   expect(await versionAt(pooled.replace(/\/\/.*@/, `//migrator${n}:moves@`))).toBe(version);
   expect(await query(pooled, "select distinct tenant from secret")).toEqual([{ tenant: "app" }]);
   await psql(cluster, "truncate ticks");
