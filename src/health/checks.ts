@@ -9,7 +9,7 @@ import { examineContainers, examineFiles, examineHosts, examinePackages } from "
 import { examineFilling } from "./disks.ts";
 import { type Evidence, serverOf } from "./evidence.ts";
 import { type Finding, fail, note } from "./finding.ts";
-import { examineLoad } from "./measures.ts";
+import { examineLoad, examineUntold } from "./measures.ts";
 
 /** What can be said about a cluster without trying it out. Pure. Causes come before their consequences. */
 export function examine(evidence: Evidence): Finding[] {
@@ -32,7 +32,7 @@ export function examine(evidence: Evidence): Finding[] {
   ];
   // What has been explained needs no second line.
   const said = new Set(found.flatMap(({ check, remedy }) => (remedy === undefined ? [] : [check])));
-  return [...found, ...examineLoad(evidence).filter(({ check }) => !said.has(check))];
+  return [...found, ...examineLoad(evidence).filter(({ check }) => !said.has(check)), ...examineUntold(evidence)];
 }
 
 /** What `up` would mend on the leader. */

@@ -5,7 +5,7 @@ import { containerOf } from "../place/cluster.ts";
 import { unlessEnded } from "../place/container.ts";
 import { Shell } from "../place/shell.ts";
 import { type Alert, alerts, type Unit } from "./alerts.ts";
-import type { Evidence } from "./evidence.ts";
+import { type Evidence, serverOf } from "./evidence.ts";
 import { type Finding, fail, note } from "./finding.ts";
 
 /** A number that a container tells Prometheus, by the cluster's own names. */
@@ -18,15 +18,15 @@ export interface Measure {
 /** By container. */
 export type Measures = Readonly<Record<string, readonly Measure[]>>;
 
-/** None of those that do not answer, or are of an earlier version. */
+/** Without those that do not answer. One of an earlier version has none. */
 export async function readMeasures(plan: ClusterPlan): Promise<Measures> {
   // The arbiter's and the proxies' are not the cluster's own.
   const own = plan.containers.filter(({ role, metrics }) => metrics && !metrics.open && role !== "arbiter");
-  const asked = own.map(async ({ name, metrics }) => [
-    name,
-    measuresIn(await tell(plan, name, `${metrics!.port}/metrics`)),
-  ]);
-  return Object.fromEntries(await Promise.all(asked));
+  const asked = own.map(async ({ name, metrics }) => {
+    const text = await tell(plan, name, `${metrics!.port}/metrics`);
+    return text ? [[name, measuresIn(text)]] : [];
+  });
+  return Object.fromEntries((await Promise.all(asked)).flat());
 }
 
 /** What a container says on one of its ports to those with the cluster's certificate; nothing if it does not answer. */
@@ -70,6 +70,15 @@ export function examineLoad({ plan, measures = {} }: Pick<Evidence, "plan" | "me
     ...alike[0]!,
     node: alike.map(({ node }) => node).join(", "),
   }));
+}
+
+/** A busy node is the one that answers too late, and that is most likely to have something to tell. Of a silent server, others speak. */
+export function examineUntold({ plan, measures, servers }: Pick<Evidence, "plan" | "measures" | "servers">): Finding[] {
+  const untold = plan.nodes.filter(({ name }) => measures && !measures[name] && serverOf({ servers }, name));
+  const what = "not known how its disk, locks, transactions and transaction IDs are: no answer in time";
+  return untold.map(({ name }) =>
+    note("unknown", what, `look again; if it stays so: ${docker(plan, "logs --tail 50", name)}`, name),
+  );
 }
 
 /** Several may name the same session: the first in the list of alerts says what it does to others. */

@@ -4,7 +4,8 @@ import { planCluster } from "../../../src/core/planCluster.ts";
 import { validateSpec } from "../../../src/core/read/validate.ts";
 import { alerts } from "../../../src/health/alerts.ts";
 import { examineFilling } from "../../../src/health/disks.ts";
-import { examineLoad, type Measure, measuresIn } from "../../../src/health/measures.ts";
+import type { Evidence } from "../../../src/health/evidence.ts";
+import { examineLoad, examineUntold, type Measure, measuresIn } from "../../../src/health/measures.ts";
 
 const nodes = [{ name: "pg-1" }, { name: "pg-2" }];
 const plan = planCluster(validateSpec({ stack: "dev", config: { mode: "async", nodes }, secure: [] }));
@@ -33,6 +34,16 @@ describe("load", () => {
     ]);
     expect(found[1]!.detail).toMatch(/^web has left a transaction in app open for 6 min/);
     expect(examineLoad({ plan, measures: { "pg-1": [measure("idle_in_transaction_seconds", 300)] } })).toEqual([]);
+  });
+
+  test("is called unknown on a node that runs and has not told it", () => {
+    const untold = (measures: Evidence["measures"], second: object = {}) =>
+      examineUntold({ plan, measures, servers: { "pg-1": {}, "pg-2": second } as unknown as Evidence["servers"] }).map(
+        ({ node }) => node,
+      );
+    expect(untold({ "pg-1": [] })).toEqual(["pg-2"]);
+    expect(untold({ "pg-1": [] }, { noAnswer: "it does not run" })).toEqual([]);
+    expect(untold(undefined)).toEqual([]); // nobody has asked
   });
 
   test("names a session once, by what it does to others, and how to end it", () => {
