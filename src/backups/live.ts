@@ -117,10 +117,13 @@ function remedyFor(code: FaultCode | undefined, plan: ClusterPlan, stanza: strin
       const way = nodes.length > 1 ? `${run("switchover")} --stack ${stack}` : docker(plan, "restart", nodes[0]!);
       return `\`${way}\`: the cluster then writes under names that the repository does not have, and a backup begins by itself`;
     }
+    case "live database":
+      return `mend that on the primary; the backups can be restored, with that fault. Then: ${run("backup")} --stack ${stack} --full`;
     case "full":
       return `make room there; or lower \`backups.days\` in ${stackConfigPath(stack)}, or choose another \`backups.folder\`, and run \`${run("up")} --stack ${stack}\`. Then: ${run("backup")} --stack ${stack}`;
     case "key":
-      return `set \`backups.s3.accessKey\` and the secret \`s3SecretKey\` to a key that may read, write, list and delete there`;
+      // A bucket refuses both with status 403.
+      return `if it refuses the request's time: put the Docker host's clock right, or find out why requests take minutes. Otherwise set \`backups.s3.accessKey\` and the secret \`s3SecretKey\` to a key that may read, write, list and delete there`;
     case "bucket":
       return `mend the bucket, or \`backups.s3\` in ${stackConfigPath(stack)}. It is tried again every five minutes; at once: ${run("backup")} --stack ${stack}`;
     case "passphrase":

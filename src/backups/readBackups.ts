@@ -23,7 +23,7 @@ export interface ScopeBackups {
   readonly newestWalAt?: number;
 }
 
-/** Faults that a person has to end (image/repository.py, image/owner.py and image/backup.py). */
+/** Faults that a person has to end (image/repository.py, image/owner.py, image/proof.py and image/backup.py). */
 export type FaultCode =
   | "other database"
   | "other cluster"
@@ -31,6 +31,7 @@ export type FaultCode =
   | "other past"
   | "passphrase"
   | "no index"
+  | "live database"
   | "full"
   | "key"
   | "bucket";

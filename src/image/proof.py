@@ -31,7 +31,7 @@ class Marked(NamedTuple):
 
 
 def prove(stanza: str, say: Say, everything: bool = False) -> list[str]:
-    """Restores the newest backup, replays WAL up to a point after it, and looks at every page, index and count. With
+    """Restores the newest backup, replays WAL up to a point after it, and looks at pages, indexes and counts. With
     `everything`, after a full backup, and after one that the former does not lead to, also reads the rest of the repository,
     says what is damaged there, and returns it."""
     found = info(stanza)
@@ -57,12 +57,22 @@ def prove(stanza: str, say: Say, everything: bool = False) -> list[str]:
     ):
         say("proof: reading the whole repository")
         since, damage = read_repository(stanza)
+        refuse_unread(damage)
         proof["repository"] = {"since": since, "damage": damage[:10]}
         for each in damage:
             say(f"damage: {each}")
     pgbackrest(stanza, "annotate", f"--set={newest['label']}", f"--annotation=proof={json.dumps(proof)}")
-    say(f"proof: restored in {seconds:.0f} s, {rows} rows in {tables} tables as expected, every page and index sound")
+    found_sound = "no page damaged, no B-tree out of order"
+    say(f"proof: restored in {seconds:.0f} s, {rows} rows in {tables} tables as expected, {found_sound}")
     return damage
+
+
+def refuse_unread(damage: list[str]) -> None:
+    """pgBackRest also calls a file invalid that a bucket has not given it. Nothing is known of that one, and no proof must say more."""
+    away = "HTTP request failed|unable to (connect|get address)|timeout after|TLS (syscall )?error|unexpected eof while reading"
+    for each in damage:
+        if re.search(away, each):
+            raise Failure(f"the bucket has not given a file, which need not be damaged: {each}", "bucket")
 
 
 def restore_copy(stanza: str, backup: dict[str, Any], marked: Marked, say: Say) -> None:
@@ -78,7 +88,7 @@ def restore_copy(stanza: str, backup: dict[str, Any], marked: Marked, say: Say) 
         run_in_each_database(
             "select format('rollback prepared %L', gid) from pg_prepared_xacts where database = current_database()"
         )
-        say("proof: looking at every table, index and row count")
+        say("proof: looking at tables, indexes and row counts")
         compare_rows(marked)
         check_databases()
         stop(server)
@@ -101,17 +111,18 @@ def compare_rows(marked: Marked) -> None:
 
 
 def check_databases() -> None:
-    """Every table and index."""
+    """Every table and B-tree, each by itself. Comparing the two would call the functions of an index, which fail here if they need
+    the application's settings or its search_path."""
     done = execute("pg_amcheck", "--all", "--install-missing", HERE, "--jobs=2")
     if done.returncode != 0:
-        raise Failure(explain(done.stdout, done.stderr))
+        raise explain(done.stdout, done.stderr)
 
 
-def explain(found: str, said: str) -> str:
+def explain(found: str, said: str) -> Failure:
     """Files are restored as they were, byte by byte: whatever is wrong in them is wrong on the primary as well."""
     faults = re.findall(r'^(.+? "(.+?)\.(.+?)\.(.+?)"(?:, .+)?):\n\s+(?:ERROR: +)?(.+)', found, re.MULTILINE)
     if not faults:
-        return "pg_amcheck: " + "\n".join((said or found).splitlines()[-8:])
+        return Failure("pg_amcheck: " + "\n".join((said or found).splitlines()[-8:]))
     lines = [f"{what}: {why}" for what, *_names, why in faults[:5]]
     more = [f"and {len(faults) - 5} more"] if len(faults) > 5 else []
     indexes = {
@@ -122,10 +133,9 @@ def explain(found: str, said: str) -> str:
     # Its HINT, if another version of a library sorts text in another way.
     refresh = set(re.findall(r"ALTER (?:COLLATION|DATABASE) .+? REFRESH (?:COLLATION )?VERSION", said))
     remedy = [f"in {database}: {statement}" for database, statement in sorted(indexes)] + sorted(refresh)
-    return "\n".join(
-        ["the live database has a fault, which is in its backups as well:", *lines, *more]
-        + (["On the primary, " + "; then ".join(remedy)] if remedy else [])
-    )
+    advice = ["On the primary, " + "; then ".join(remedy)] if remedy else []
+    words = ["the live database has a fault, which is in its backups as well:", *lines, *more, *advice]
+    return Failure("\n".join(words), "live database")
 
 
 def quote(name: str) -> str:

@@ -22,7 +22,9 @@ test.for([
   ["other past", "docker restart shop-pg-1"],
   ["passphrase", "backupPassphrase"],
   ["key", "may read, write, list and delete"],
+  ["key", "clock"],
   ["bucket", "`backups.s3`"],
+  ["live database", "on the primary"],
   ["no index", "backup forget shop"],
   [undefined, "docker restart shop-backup"],
 ] as const)("what to do about a fault depends on its code, not on its words: %s", ([code, remedy]) => {

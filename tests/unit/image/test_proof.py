@@ -5,6 +5,8 @@ import unittest
 from unittest import mock
 
 with mock.patch.dict(sys.modules, psycopg2=mock.MagicMock(), psutil=mock.MagicMock()):  # which only the image has
+    import proof
+    from programs import Failure
     from proof import explain
 
 FOUND = """btree index "app.public.names_name":
@@ -20,7 +22,9 @@ HINT:  Rebuild all objects affected by this collation and run ALTER COLLATION pg
 
 class Explained(unittest.TestCase):
     def test_a_fault_of_the_live_database_names_the_index_and_its_remedy(self) -> None:
-        said = explain(FOUND, SAID)
+        failure = explain(FOUND, SAID)
+        said = str(failure)
+        self.assertEqual(failure.code, "live database")
         self.assertIn("live database", said)
         self.assertIn('"app.public.names_name": item order invariant violated', said)
         self.assertIn("in app: reindex index public.names_name; then ", said)
@@ -28,14 +32,33 @@ class Explained(unittest.TestCase):
         self.assertIn('ALTER COLLATION pg_catalog."de-DE-x-icu" REFRESH VERSION', said)
 
     def test_a_damaged_table_has_no_such_remedy(self) -> None:
-        said = explain(
-            'heap table "app.public.t", block 0, offset 1:\n    xmin 5 precedes relation freeze threshold\n', ""
-        )
+        found = 'heap table "app.public.t", block 0, offset 1:\n    xmin 5 precedes relation freeze threshold\n'
+        said = str(explain(found, ""))
         self.assertIn("precedes relation freeze threshold", said)
         self.assertNotIn("reindex", said)
 
     def test_whatever_else_fails_is_passed_on(self) -> None:
-        self.assertIn("connection refused", explain("", "pg_amcheck: error: connection refused"))
+        failure = explain("", "pg_amcheck: error: connection refused")
+        self.assertEqual((str(failure), failure.code), ("pg_amcheck: pg_amcheck: error: connection refused", None))
+
+
+class Repository(unittest.TestCase):
+    def prove(self, damage: str) -> list[str]:
+        found = {"backup": [{"label": "F", "type": "full"}]}
+        others = dict.fromkeys(("mark", "restore_copy", "pgbackrest"), mock.MagicMock())
+        with mock.patch.multiple(proof, info=lambda _: found, read_repository=lambda _: (None, [damage]), **others):
+            return proof.prove("shop", lambda _: None)
+
+    def test_a_file_that_the_bucket_has_refused_is_not_called_damaged(self) -> None:
+        refused = (
+            "invalid result F/bundle/1: [39] raised from local-1 protocol: HTTP request failed with 403 (Forbidden):"
+        )
+        with self.assertRaisesRegex(Failure, "has not given a file"):
+            self.prove(refused)
+
+    def test_one_that_was_read_and_is_wrong_is(self) -> None:
+        for each in ("invalid checksum 'F/bundle/1'", "invalid result F/bundle/1: [29] zst error: [-10] Unknown frame"):
+            self.assertEqual(self.prove(each), [each])
 
 
 if __name__ == "__main__":
