@@ -9,6 +9,7 @@ import re
 import signal
 import subprocess
 import sys
+import threading
 import time
 from collections.abc import Callable
 from typing import Any
@@ -76,14 +77,35 @@ def follow(tell: Say, what: str, *command: str) -> None:
     with subprocess.Popen(
         command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True, errors="replace"
     ) as process:
-        for line in process.stderr or ():
-            last.append(line)
-            share = re.search(r"(\d+)(\.\d+)?%", line)
-            if share and told != f"{what}: {share[1]} %":
-                told = f"{what}: {share[1]} %"
-                tell(told)
+        assert process.stderr
+        sweeper = threading.Thread(target=end_children, args=(process, os.fstat(process.stderr.fileno()).st_ino))
+        sweeper.start()
+        try:
+            for line in process.stderr:
+                last.append(line)
+                share = re.search(r"(\d+)(\.\d+)?%", line)
+                if share and told != f"{what}: {share[1]} %":
+                    told = f"{what}: {share[1]} %"
+                    tell(told)
+        except BaseException:
+            process.kill()
+            raise
+        finally:
+            sweeper.join()
+    if process.returncode < 0:
+        last.append(f"{command[0]} was ended by signal {-process.returncode}")
     if process.returncode != 0:
         raise Failure("".join(last).strip())
+
+
+def end_children(process: subprocess.Popen[str], pipe: int) -> None:
+    """As soon as the program has failed. pg_basebackup's would receive WAL for ever. They have another parent by then, and are known by the
+    pipe, its inode, that is their stderr."""
+    if process.wait() != 0:
+        for path in glob.glob("/proc/[0-9]*"):
+            with contextlib.suppress(OSError):  # it may just end
+                if os.readlink(f"{path}/fd/2") == f"pipe:[{pipe}]":
+                    os.kill(int(os.path.basename(path)), signal.SIGKILL)
 
 
 def find(pattern: str, text: str) -> str:

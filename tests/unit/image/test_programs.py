@@ -1,8 +1,9 @@
 """Run by image.test.ts."""
 
+import time
 import unittest
 
-from programs import Failure, find
+from programs import Failure, find, follow
 from wal import position
 
 
@@ -15,6 +16,22 @@ class Programs(unittest.TestCase):
         self.assertEqual(find(r"^size: (\d+)", "name: x\nsize: 12"), "12")
         with self.assertRaisesRegex(Failure, "name: x"):
             find(r"^size: (\d+)", "name: x")
+
+    def test_follow_does_not_wait_for_the_child_of_a_program_that_was_killed(self) -> None:
+        began = time.monotonic()
+        with self.assertRaisesRegex(Failure, "sh was ended by signal 9"):
+            follow(lambda _: None, "copy", "sh", "-c", "sleep 20 & kill -9 $$")
+        self.assertLess(time.monotonic() - began, 20)
+
+    def test_follow_ends_a_program_that_is_given_up(self) -> None:
+        def tell(what: str) -> None:
+            if what == "copy: 5 %":
+                raise Failure("no room")
+
+        began = time.monotonic()
+        with self.assertRaisesRegex(Failure, "no room"):
+            follow(tell, "copy", "sh", "-c", "sleep 20 & echo 5% >&2; wait")
+        self.assertLess(time.monotonic() - began, 20)
 
 
 if __name__ == "__main__":
