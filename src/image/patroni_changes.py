@@ -13,6 +13,7 @@ import certificate
 import standstill
 import succession
 from any_node import read_star, write_nodes
+from departures import Departures
 from draining import hang_up, let_go, release_early
 from handover import KeptWal
 from measures import Measures
@@ -275,6 +276,7 @@ def run_with_changes(run, patroni):
     FormerLead(patroni).apply()
     forget_removed_nodes(patroni)
     SlotCopies(patroni).apply()
+    Departures(patroni.postgresql).apply()
     standstill.apply(patroni)
     succession.start(patroni)
     Measures(patroni).apply()

@@ -1,3 +1,4 @@
+import { setTimeout as delay } from "node:timers/promises";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import { askPatroni } from "../../src/nodes/patroni.ts";
 import { ThrowAwayContainer } from "../../src/place/throwAway.ts";
@@ -95,6 +96,22 @@ test("a standby that replays nothing is neither backed up nor promoted", async (
   } finally {
     await cluster.shell(first, `kill -CONT ${startup!.pid}`);
   }
+});
+
+test("a standby that lags is not elected when the other one has gone a moment before the primary", async () => {
+  const [receiver] = await cluster.sql(second, "select pid from pg_stat_wal_receiver");
+  await cluster.shell(second, `kill -STOP ${receiver!.pid}`);
+  // More than the network holds for it.
+  await cluster.sql(primary, "select pg_logical_emit_message(true, '', repeat('x', 30000000))");
+  await cluster.sql(primary, "create table acknowledged ()");
+  await handle(first).kill();
+  await delay(5_000); // nothing is to happen, and Patroni looks each second
+  await handle(primary).kill();
+  await cluster.shell(second, `kill -CONT ${receiver!.pid}`);
+  const leads = (node: string) => has(node, "pg_is_in_recovery() standby where not standby").catch(() => false);
+  await handle(first).start();
+  await soon("one of them leads", async () => (await leads(first)) || leads(second));
+  expect([await leads(first), await has(first, "pg_class where relname = 'acknowledged'")]).toEqual([true, true]);
 });
 
 test("a switchover waits neither for a consumer that confirms nothing nor for a frozen standby", async () => {
