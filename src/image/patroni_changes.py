@@ -20,11 +20,11 @@ from measures import Measures
 from patroni import postgresql  # first: it and the others import each other
 from patroni import __main__ as program
 from patroni import api, dcs, ha, psycopg, utils
-from patroni.api import RestApiServer
+from patroni.api import RestApiHandler, RestApiServer
 from patroni.dcs import Cluster, etcd, etcd3, slot_name_from_member_name
 from patroni.dcs.etcd import AbstractEtcdClientWithFailover as EtcdClient
 from patroni.dcs.etcd3 import Etcd3
-from patroni.exceptions import DCSError
+from patroni.exceptions import DCSError, PatroniException
 from patroni.postgresql import Postgresql, postmaster
 from patroni.postgresql.config import ConfigHandler
 from patroni.postgresql.rewind import Rewind
@@ -193,6 +193,29 @@ def believe_the_right_node(fetch, self, member):
     return status.unknown(member)
 
 
+# It asks for more WAL, or waits for some, only at the end of its own.
+REPLAYS = """select pg_is_in_recovery() and pg_last_wal_receive_lsn() is null and not exists (select from pg_stat_activity
+    where backend_type = 'startup' and wait_event in ('RecoveryRetrieveRetryInterval', 'RecoveryWalStream'))"""
+
+
+def say_if_replaying(status, self, retry=False):
+    """A standby that has just started answers before it has replayed the WAL on its disk, and then says less than it has, …"""
+    if self.path != "/patroni":
+        return status(self, retry)
+    replays = True
+    if self.server.patroni.postgresql.state in ("running", "restarting", "starting"):
+        with contextlib.suppress(psycopg.Error, PatroniException):  # then it has no position to tell either
+            ((replays,),) = self.query(REPLAYS)
+    return {**status(self, retry), "replays": replays}  # in this order: it may come to the end meanwhile
+
+
+def no_vote_while_replaying(fetch, self, member):
+    """… so it would vote for one that lacks rows which it has acknowledged."""
+    status = fetch(self, member)
+    is_early = status.in_recovery and status.data.get("replays") and self.is_synchronous_mode()
+    return status.unknown(member) if is_early else status
+
+
 def ask_seldom():
     """A standby's timeline changes only when it follows another primary. To ask for it takes a connection, and each node that may lead asks
     again and again."""
@@ -251,6 +274,8 @@ def apply(start_server):
     # A server would wait for each file; handover.py marks them later.
     replace(Rewind, "_archive_ready_wals", lambda _: None)
     wrap(ha.Ha, "fetch_node_status", believe_the_right_node)
+    wrap(RestApiHandler, "get_postgresql_status", say_if_replaying)
+    wrap(ha.Ha, "fetch_node_status", no_vote_while_replaying)
     wrap(ha.Ha, "manual_failover_process_no_leader", note_forced_failover)
     wrap(ha.Ha, "follow", look_again_for_lost_rows())
     wrap(Postgresql, "replica_cached_timeline", ask_seldom())

@@ -111,7 +111,8 @@ test("a standby that lags is not elected when the other one has gone a moment be
   const leads = (node: string) => has(node, "pg_is_in_recovery() standby where not standby").catch(() => false);
   await handle(first).start();
   await soon("one of them leads", async () => (await leads(first)) || leads(second));
-  expect([await leads(first), await has(first, "pg_class where relname = 'acknowledged'")]).toEqual([true, true]);
+  expect(await leads(second)).toBe(false);
+  expect(await has(first, "pg_class where relname = 'acknowledged'")).toBe(true);
 });
 
 test("a switchover waits neither for a consumer that confirms nothing nor for a frozen standby", async () => {
