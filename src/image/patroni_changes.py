@@ -8,6 +8,7 @@ import logging
 import socket
 import threading
 import time
+from urllib.parse import urlparse
 
 import certificate
 import standstill
@@ -185,9 +186,14 @@ def look_again_for_lost_rows():
 
 def believe_the_right_node(fetch, self, member):
     """After containers have left the network and come back, Docker may have exchanged their addresses, and an open connection lead
-    to another node. With its answer, one node would have two votes."""
+    to another node. With its answer, one node would have two votes. And Patroni remembers an address for ten minutes, in which it would
+    not get the vote of a node that has another one now."""
     status = fetch(self, member)
-    if status.data.get("patroni", {}).get("name", member.name) == member.name:
+    is_another = status.data.get("patroni", {}).get("name", member.name) != member.name
+    if is_another or not status.reachable:
+        url = urlparse(member.api_url)
+        self.dcs._client._dns_resolver.resolve_async(url.hostname, url.port, attempt=10)  # the last one: only once
+    if not is_another:
         return status
     self.patroni.request._pool.clear()  # from now on, it connects anew
     return status.unknown(member)
@@ -317,6 +323,7 @@ def expect_what_is_used(patroni):
     expect(patroni.ha._rewind, "_postgresql", "trigger_check_diverged_lsn")
     expect(Cluster.empty().status, "last_lsn")
     expect(patroni.request, "_pool")
+    expect(patroni.dcs._client._dns_resolver, "resolve_async")
     server = patroni.postgresql
     expect(server, "_cached_replica_timeline", "replication_state", "last_operation", "get_primary_timeline")
     expect(server.config, "_postgresql_conf_mtime", "_server_parameters", "primary_conninfo_params", "format_dsn")
