@@ -22,10 +22,16 @@ FILES = 20_000  # as many as its clients and servers together can have open
 PORT = 8012
 LOOKS_EVERY = 10  # seconds
 
-# What is set for roles and databases, and what else a server tells a client that logs in.
-BEGINNINGS = """select s::text from pg_catalog.pg_db_role_setting s
-    union all select name || '=' || setting from pg_catalog.pg_settings where name in ('client_encoding', 'DateStyle',
-        'default_transaction_read_only', 'IntervalStyle', 'server_version', 'standard_conforming_strings', 'TimeZone') order by 1"""
+# As PgBouncer looks up passwords.
+TLS = CONFIG.parent / "tls"
+PRIMARY = f"""host=127.0.0.1 user=postgres_cluster_pool dbname=postgres connect_timeout=5 options='-c search_path='
+    sslmode=verify-full sslrootcert={TLS}/ca.crt sslcert={TLS}/node.pem sslkey={TLS}/node.pem"""
+# What a server tells a client that logs in: as it is for all, and as it is set for roles and databases.
+BEGINNINGS = """select concat_ws(' ', whose, name, setting) from (
+        select '' as whose, name, setting from pg_settings
+        union all select setdatabase || ' ' || setrole, split_part(config, '=', 1), config from pg_db_role_setting, unnest(setconfig) config
+    ) as found where lower(name) in ('client_encoding', 'datestyle', 'default_transaction_read_only', 'intervalstyle', 'server_version',
+        'standard_conforming_strings', 'timezone') order by 1"""
 
 MEANINGS = {
     "pool_waits_seconds": "For how long the first client in line has been waiting for a connection, by database and role.",
@@ -68,19 +74,20 @@ def read_beginnings() -> Any:
     """Of the primary. Raises psycopg2.Error."""
     import psycopg2
 
-    tls = CONFIG.parent / "tls"
-    how = {
-        "sslmode": "verify-full",
-        "sslrootcert": tls / "ca.crt",
-        "sslcert": tls / "node.pem",
-        "sslkey": tls / "node.pem",
-    }
-    server = psycopg2.connect(
-        host="127.0.0.1", user="postgres_cluster_pool", dbname="postgres", connect_timeout=5, **how
-    )
-    with contextlib.closing(server), server.cursor() as cursor:
+    with contextlib.closing(psycopg2.connect(PRIMARY)) as server, server.cursor() as cursor:
         cursor.execute(BEGINNINGS)
         return cursor.fetchall()
+
+
+def renew(known: Any) -> Any:
+    """Has PgBouncer forget what sessions began with, if that is no longer as `known`. Returns what it goes by now."""
+    now = read_beginnings()
+    if known is not None and now != known:
+        # That would end a login to a server that is under way, and the client for whom it is would get an error.
+        if any(pool["sv_login"] for pool in command("show pools")):
+            return known
+        command("reconnect")
+    return now
 
 
 def follow_beginnings() -> None:
@@ -89,12 +96,9 @@ def follow_beginnings() -> None:
 
     known = None
     while True:
-        # Without a primary, nothing changes.
-        with contextlib.suppress(psycopg2.Error):
-            if (now := read_beginnings()) != known:
-                command("reconnect")
-            known = now
-        time.sleep(LOOKS_EVERY)
+        with contextlib.suppress(psycopg2.Error):  # without a primary, nothing changes
+            known = renew(known)
+        time.sleep(1 if known is None else LOOKS_EVERY)
 
 
 def queues(pools: Sequence[Mapping[str, Any]]) -> list[Metric]:
