@@ -73,10 +73,7 @@ export async function restoreRows(tools: Toolbox, target: Target, source: Source
     ${restore} -d service=target --section=data --section=post-data -j ${work.jobs} -L /tmp/first "$2" && ${restore} -d service=target -L /tmp/last "$2"`;
   await watching(measure, work.update, () => tools.run(script, owner, "/tmp/dump")).catch((error) => {
     if (!(error instanceof UserError)) throw error;
-    if (/could not create unique index/.test(error.message)) throw new UserError(`${error.message}\n${damagedIndex}`);
-    if (/violates foreign key constraint/.test(error.message)) throw new UserError(`${error.message}\n${orphans}`);
-    if (/violates check constraint/.test(error.message)) throw new UserError(`${error.message}\n${unchecked}`);
-    const [advice] = adviseViews(error.message);
+    const advice = refusedRows.find(([said]) => said.test(error.message))?.[1] ?? adviseViews(error.message)[0];
     throw advice ? new UserError(`${error.message}\n${advice}`) : error;
   });
   await restoreConfigured(tools, target);
@@ -100,6 +97,13 @@ const orphans =
 
 const unchecked =
   "The source has the same check, and this row all the same: a check is only made when a row is written, and may ask for the time, or call a function that has changed since. Mend such rows there; or keep them: drop the check there, and add it again with `not valid` at its end. Then import again.";
+
+/** What pg_restore says of rows that the source has in spite of its own rules, and what helps. */
+const refusedRows: readonly (readonly [RegExp, string])[] = [
+  [/could not create unique index/, damagedIndex],
+  [/violates foreign key constraint/, orphans],
+  [/violates check constraint/, unchecked],
+];
 
 /** Neither vacuumdb nor, later, autovacuum looks at them as a whole. One with a foreign partition would ask another server. */
 const partitioned = `select format('analyze %s', oid::regclass) from pg_class c where relkind = 'p' and not relispartition
