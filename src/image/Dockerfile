@@ -67,6 +67,8 @@ COPY --chmod=755 *.py /usr/local/lib/postgres-cluster/
 # Containers can't write there, and would compile it at every start.
 USER root
 RUN python3 -m compileall -q /usr/local/lib/postgres-cluster
+# Not with the links above, where a change would bring other packages along.
+RUN ln -s ../lib/postgres-cluster/reconnect.py /usr/local/bin/reconnect
 USER postgres
 # A Patroni in which something has moved ends the build, and not the nodes after an update.
 RUN /usr/local/lib/postgres-cluster/fit.py && rm -r /run/postgresql/upstream

@@ -1,37 +1,24 @@
 #!/usr/bin/python3
 """Runs PgBouncer, and between it and the nodes a proxy of its own (see `pool.lua`). Tells Prometheus who waits."""
 
-import contextlib
 import os
 import resource
 import signal
 import subprocess
 import sys
 import threading
-import time
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
 import metrics
 from metrics import Metric
+from reconnect import command, follow_beginnings, open_console
 
 CONFIG = Path("/etc/postgres-cluster/pool")
 PATIENCE = 10  # seconds that transactions have to end before the pool does
 FILES = 20_000  # as many as its clients and servers together can have open
 PORT = 8012
-LOOKS_EVERY = 10  # seconds
-
-# As PgBouncer looks up passwords.
-TLS = CONFIG.parent / "tls"
-PRIMARY = f"""host=127.0.0.1 user=postgres_cluster_pool dbname=postgres connect_timeout=5 options='-c search_path='
-    sslmode=verify-full sslrootcert={TLS}/ca.crt sslcert={TLS}/node.pem sslkey={TLS}/node.pem"""
-# What a server tells a client that logs in: as it is for all, and as it is set for roles and databases.
-BEGINNINGS = """select concat_ws(' ', whose, name, setting) from (
-        select '' as whose, name, setting from pg_settings
-        union all select setdatabase || ' ' || setrole, split_part(config, '=', 1), config from pg_db_role_setting, unnest(setconfig) config
-    ) as found where lower(name) in ('client_encoding', 'datestyle', 'default_transaction_read_only', 'intervalstyle', 'server_version',
-        'standard_conforming_strings', 'timezone') order by 1"""
 
 MEANINGS = {
     "pool_waits_seconds": "For how long the first client in line has been waiting for a connection, by database and role.",
@@ -58,49 +45,6 @@ def settings(files: int, own: Path) -> Path:
     return own
 
 
-def command(text: str) -> list[dict[str, Any]]:
-    """At PgBouncer's console. Raises psycopg2.Error if PgBouncer does not answer: then neither does this container."""
-    import psycopg2
-
-    with contextlib.closing(psycopg2.connect(port=6432, user="pgbouncer", connect_timeout=3)) as console:
-        console.autocommit = True
-        cursor = console.cursor()
-        cursor.execute(text)
-        names = [each.name for each in cursor.description or []]
-        return [dict(zip(names, row, strict=True)) for row in cursor] if names else []
-
-
-def read_beginnings() -> Any:
-    """Of the primary. Raises psycopg2.Error."""
-    import psycopg2
-
-    with contextlib.closing(psycopg2.connect(PRIMARY)) as server, server.cursor() as cursor:
-        cursor.execute(BEGINNINGS)
-        return cursor.fetchall()
-
-
-def renew(known: Any) -> Any:
-    """Has PgBouncer forget what sessions began with, if that is no longer as `known`. Returns what it goes by now."""
-    now = read_beginnings()
-    if known is not None and now != known:
-        # That would end a login to a server that is under way, and the client for whom it is would get an error.
-        if any(pool["sv_login"] for pool in command("show pools")):
-            return known
-        command("reconnect")
-    return now
-
-
-def follow_beginnings() -> None:
-    """PgBouncer keeps what a role's first session began with, such as its time zone, and sets that for all later clients, for ever."""
-    import psycopg2
-
-    known = None
-    while True:
-        with contextlib.suppress(psycopg2.Error):  # without a primary, nothing changes
-            known = renew(known)
-        time.sleep(1 if known is None else LOOKS_EVERY)
-
-
 def queues(pools: Sequence[Mapping[str, Any]]) -> list[Metric]:
     """The server has room and little to do, and knows nothing of those who stand in line before it. 0 if nobody does."""
     return [
@@ -111,10 +55,14 @@ def queues(pools: Sequence[Mapping[str, Any]]) -> list[Metric]:
     ] or [Metric(name, 0) for name in MEANINGS]
 
 
+def tell() -> str:
+    with open_console() as console:
+        return metrics.render(queues(command(console, "show pools")), MEANINGS)
+
+
 def main() -> None:
     proxy = subprocess.Popen(["haproxy", "-W", "-f", f"{CONFIG}/haproxy.cfg"])
     pool = subprocess.Popen(["pgbouncer", settings(open_files(FILES), Path("/tmp/pgbouncer.ini"))])
-    tell = lambda: metrics.render(queues(command("show pools")), MEANINGS)
     threading.Thread(target=metrics.tell, args=(PORT, tell), daemon=True).start()
     threading.Thread(target=follow_beginnings, daemon=True).start()
 

@@ -125,6 +125,24 @@ test("new clients begin in the time zone that their database has now", async () 
   });
 });
 
+test("busy clients get no error when the pool's connections are renewed, again and again", async () => {
+  const clients = await Promise.all(Array.from({ length: 10 }, () => connect({ database: "shop" })));
+  const servers = new Set<number>();
+  let isOver = false;
+  const work = async (client: pg.Client) => {
+    while (!isOver) servers.add((await client.query("select pg_backend_pid() as pid, pg_sleep(0.05)")).rows[0].pid);
+  };
+  const renew = async () => {
+    for (let round = 0; round < 8; round++) await cluster.container("pool").run(["reconnect"]);
+  };
+  try {
+    await Promise.all([renew().finally(() => (isOver = true)), ...clients.map(work)]);
+  } finally {
+    await Promise.all(clients.map((client) => client.end()));
+  }
+  expect(servers.size).toBeGreaterThan(20); // as many as it has at a time
+});
+
 test("a client that frees its statement by SQL, and so loses its transaction, is told of", async () => {
   expect((await cluster.try("status")).stdout).not.toContain("could not free");
   const client = await connect();

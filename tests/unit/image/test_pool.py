@@ -1,31 +1,16 @@
 """Run by image.test.ts."""
 
 import resource
+import sys
 import tempfile
 import unittest
 from pathlib import Path
 from unittest import mock
 
-import pool
 from metrics import render
 
-
-class Renewing(unittest.TestCase):
-    def renew(self, known: str | None, logins: int = 0) -> tuple[str, bool]:
-        """What it goes by afterwards, and whether it has reconnected. The server has the zone of Tokyo."""
-        with (
-            mock.patch.object(pool, "read_beginnings", return_value="Tokyo"),
-            mock.patch.object(pool, "command", return_value=[{"sv_login": 0}, {"sv_login": logins}]) as command,
-        ):
-            return pool.renew(known), mock.call("reconnect") in command.call_args_list
-
-    def test_only_a_change_ends_connections(self) -> None:
-        self.assertEqual(self.renew(None), ("Tokyo", False))
-        self.assertEqual(self.renew("Tokyo"), ("Tokyo", False))
-        self.assertEqual(self.renew("UTC"), ("Tokyo", True))
-
-    def test_it_waits_for_a_login_that_is_under_way(self) -> None:
-        self.assertEqual(self.renew("UTC", logins=1), ("UTC", False))
+with mock.patch.dict(sys.modules, psycopg2=mock.MagicMock()):  # which only the image has
+    import pool
 
 
 class OpenFiles(unittest.TestCase):
