@@ -18,6 +18,7 @@ export async function refuseOtherChoice(provider: docker.Provider | undefined): 
   );
   const named = (key: string) => (provider ? `the provider's \`${key}\`` : `\`docker:${key}\``);
   const context = given || process.env.DOCKER_CONTEXT;
+  if (!context && !host) await refuseCurrentContext();
   const byContext =
     context && context !== "default"
       ? dockerEnv(findDockerHost({ ...process.env, DOCKER_HOST: "", DOCKER_CONTEXT: context }))
@@ -35,11 +36,26 @@ export async function refuseOtherChoice(provider: docker.Provider | undefined): 
   if (!isOther && (!certificates || process.env.DOCKER_CERT_PATH)) return;
   const key = isOther ? "host" : certPath ? "certPath" : "certMaterial";
   const setting = byContext ? (given ? named("context") : "DOCKER_CONTEXT") : named(key);
-  const exports = Object.entries(wanted).flatMap(([name, value]) => (value ? `${name}=${quoted(value)}` : []));
   throw new UserError(
     `Only Pulumi's provider goes by ${setting}: what sets the cluster up and proves it would not get to that Docker Engine. Nothing was changed.
-Take that out, or say the same to both: export ${exports.join(" ")}`,
+Take that out, or say the same to both: ${exporting(wanted)}`,
   );
+}
+
+/** The docker command goes by `docker context use`, and so do ours. In plain Pulumi, the cluster would be where neither looks. */
+async function refuseCurrentContext(): Promise<void> {
+  const chosen = findDockerHost(process.env);
+  if (chosen.chosenBy !== "docker context" || (await isInUse(chosen.host))) return;
+  throw new UserError(
+    `Pulumi does not go by ${chosen.source}. Nothing was changed.
+For that Docker Engine: ${exporting(dockerEnv(chosen))}
+For the one at the default socket: docker context use default`,
+  );
+}
+
+function exporting(variables: Record<string, string | undefined>): string {
+  const each = Object.entries(variables).flatMap(([name, value]) => (value ? `${name}=${quoted(value)}` : []));
+  return `export ${each.join(" ")}`;
 }
 
 /** An Engine may have several addresses. */

@@ -1,4 +1,8 @@
 import { execFileSync } from "node:child_process";
+import { hash } from "node:crypto";
+import { mkdirSync, mkdtempDisposableSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import * as pulumi from "@pulumi/pulumi";
 import { afterEach, expect, test, vi } from "vitest";
 import { refuseOtherChoice } from "../../../components/chosenEngine.ts";
@@ -49,4 +53,20 @@ test("what only Docker's provider goes by is refused, unless the environment say
   await expect(check({ "docker:certPath": "/tls" })).rejects.toThrow("DOCKER_CERT_PATH='/tls' DOCKER_TLS_VERIFY='1'");
   vi.stubEnv("DOCKER_CERT_PATH", "/tls");
   await check({ "docker:certPath": "/tls" });
+});
+
+test("an Engine that only `docker context use` has chosen is refused, unless the environment names it", async () => {
+  await using other = await MockEngine.start({ "GET /info": { ID: "B", Name: "b" } });
+  using folder = mkdtempDisposableSync(join(tmpdir(), "context-"));
+  const meta = join(folder.path, "contexts/meta", hash("sha256", "colima"));
+  mkdirSync(meta, { recursive: true });
+  writeFileSync(join(meta, "meta.json"), JSON.stringify({ Endpoints: { docker: { Host: other.host } } }));
+  writeFileSync(join(folder.path, "config.json"), JSON.stringify({ currentContext: "colima" }));
+  vi.stubEnv("DOCKER_CONFIG", folder.path);
+  vi.stubEnv("DOCKER_CONTEXT", "");
+  vi.stubEnv("DOCKER_HOST", undefined);
+  pulumi.runtime.setAllConfig({});
+  await expect(refuseOtherChoice(undefined)).rejects.toThrow(`export DOCKER_HOST='${other.host}'`);
+  vi.stubEnv("DOCKER_HOST", other.host);
+  await refuseOtherChoice(undefined);
 });
