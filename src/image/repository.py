@@ -26,7 +26,6 @@ MEANINGS = {
         "other database",
         "the repository has the backups of another database that had this name",
     ),
-    "unexpected eof while reading": (None, "the node that was copied has ended: take the backup again"),
     "found outside of section": ("passphrase", "the repository can't be read: it has another passphrase, or none"),
     "must begin with / for 'repo1-path'": ("bucket", "`backups.s3.path` has to begin with /"),
     "forbids dots": ("bucket", "pgBackRest takes no bucket with a dot in its name: choose another `backups.s3.bucket`"),
@@ -60,6 +59,10 @@ def explained(said: str, everything: str = "") -> Failure:
 
 def refusal(said: str) -> Failure | None:
     """By a bucket, whose reason stands at the end of all headers, in XML."""
+    if busy := re.search(
+        r": \[(5\d\d|408|429)\] (.*)", said
+    ):  # all that pgBackRest says when it has tried for a minute
+        return Failure(f"the bucket keeps answering {busy[1]} {busy[2]}".strip(), "bucket")
     status = re.search(r"HTTP request failed with (\d+)(?: \((.+?)\))?", said)
     if status is None:
         return None
@@ -338,6 +341,7 @@ def read_repository(stanza: str) -> tuple[int | None, list[str]]:
     if done.returncode != 0:
         raise Failure("pgbackrest verify: " + "\n".join(done.stderr.splitlines()[-8:]))
     damage = re.findall(r"^INFO: (?!verify command|stanza:)(.+)", done.stderr, re.MULTILINE)
+    refuse_unread(damage)
     whole = re.findall(r"backup: (\S+), status: valid", done.stdout)
     found = info(stanza)
     backups, files = found["backup"], wal_files(found)
@@ -345,6 +349,14 @@ def read_repository(stanza: str) -> tuple[int | None, list[str]]:
     since, _ = restorable_since(backups, whole, sound)
     _, missing = restorable_since(backups, whole, set(files.values()))  # the others have been named
     return since, [*damage, *([missing] if missing else [])]
+
+
+def refuse_unread(damage: list[str]) -> None:
+    """pgBackRest also calls a file invalid that a bucket has not given it. Nothing is known of that one, and no proof must say more. Of
+    its errors, only two are about what is in a file: it can't be unpacked (29), or decrypted (95)."""
+    for each in damage:
+        if re.match(r"invalid result \S+: \[(?!(29|95)\])", each) and s3_key():
+            raise Failure(f"the bucket has not given a file, which need not be damaged: {each}", "bucket")
 
 
 def addresses(stanza: str) -> list[dict[str, str]]:

@@ -5,8 +5,6 @@ import unittest
 from unittest import mock
 
 with mock.patch.dict(sys.modules, psycopg2=mock.MagicMock(), psutil=mock.MagicMock()):  # which only the image has
-    import proof
-    from programs import Failure
     from proof import explain
 
 FOUND = """btree index "app.public.names_name":
@@ -40,25 +38,6 @@ class Explained(unittest.TestCase):
     def test_whatever_else_fails_is_passed_on(self) -> None:
         failure = explain("", "pg_amcheck: error: connection refused")
         self.assertEqual((str(failure), failure.code), ("pg_amcheck: pg_amcheck: error: connection refused", None))
-
-
-class Repository(unittest.TestCase):
-    def prove(self, damage: str) -> list[str]:
-        found = {"backup": [{"label": "F", "type": "full"}]}
-        others = dict.fromkeys(("mark", "restore_copy", "pgbackrest"), mock.MagicMock())
-        with mock.patch.multiple(proof, info=lambda _: found, read_repository=lambda _: (None, [damage]), **others):
-            return proof.prove("shop", lambda _: None)
-
-    def test_a_file_that_the_bucket_has_refused_is_not_called_damaged(self) -> None:
-        refused = (
-            "invalid result F/bundle/1: [39] raised from local-1 protocol: HTTP request failed with 403 (Forbidden):"
-        )
-        with self.assertRaisesRegex(Failure, "has not given a file"):
-            self.prove(refused)
-
-    def test_one_that_was_read_and_is_wrong_is(self) -> None:
-        for each in ("invalid checksum 'F/bundle/1'", "invalid result F/bundle/1: [29] zst error: [-10] Unknown frame"):
-            self.assertEqual(self.prove(each), [each])
 
 
 if __name__ == "__main__":

@@ -77,6 +77,25 @@ class Bucket(unittest.TestCase):
         failure = explained("HTTP request failed with 503 (Slow Down):\n*** Path/Query ***:\nGET /backups?list-type=2")
         self.assertEqual((str(failure), failure.code), ("the bucket refuses GET /backups: Slow Down", "bucket"))
 
+    def test_a_busy_one_is_named_also_if_it_hangs_up_in_between(self) -> None:
+        failure = explained("""ERROR: [101]: [503] Service Unavailable
+            [ServiceError] on 2 retries from 23304-60011ms: TLS error [1:167772454] unexpected eof while reading""")
+        self.assertEqual((str(failure), failure.code), ("the bucket keeps answering 503 Service Unavailable", "bucket"))
+
+    def test_a_file_that_it_has_not_given_is_not_called_damaged(self) -> None:
+        invalid = lambda why: [f"invalid result 17-1/0000000100000000/000000010000000000000003-ab.zst: {why}"]
+        with mock.patch.object(repository, "s3_key", lambda: "AKIA1"):
+            for why in (
+                "[39] HTTP request failed with 403",
+                "[101] [503] Slow Down",
+                "[42] unexpected EOF reading HTTP",
+            ):
+                with self.assertRaisesRegex(Failure, "need not be damaged"):
+                    repository.refuse_unread(invalid(why))
+            repository.refuse_unread([*invalid("[29] zst error"), *invalid("[95] cipher header"), "invalid size 'a'"])
+        with mock.patch.object(repository, "s3_key", lambda: None):
+            repository.refuse_unread(invalid("[42] unable to read: Input/output error"))
+
     def reach(self, code: int, status: str, complaint: str = "") -> None:
         s3 = {"bucket": "b", "endpoint": "s3.test", "uri-style": "path", "key": "k", "key-secret": "s", "region": "r"}
         how = {"repo1-path": "/", **{f"repo1-s3-{name}": value for name, value in s3.items()}}
