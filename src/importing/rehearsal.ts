@@ -7,7 +7,7 @@ import { dump, leftOut, listScript, restore, unfilled } from "./copy.ts";
 import { mappingsOf } from "./rights.ts";
 import { type Samples, takeSamples } from "./samples.ts";
 import type { Target } from "./target.ts";
-import type { Toolbox } from "./toolbox.ts";
+import { adviseTriggers, type Toolbox } from "./toolbox.ts";
 
 /**
  * Makes the whole schema in the target, indexes, constraints and policies too, and rolls that back: all that PostgreSQL refuses is
@@ -133,6 +133,7 @@ export function judge(found: readonly Fault[], remedies: readonly Remedy[], targ
       ...adviseSource(remedies),
       ...adviseWrappers(faults, target),
       ...adviseArrays(lines.join("\n")),
+      ...adviseTriggers(lines.join("\n")),
       ...(faults.some(({ message }) =>
         /could not open .*(dictionary|affix|stop-word|synonym|thesaurus) file/.test(message),
       )

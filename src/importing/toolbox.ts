@@ -96,8 +96,9 @@ export class Toolbox implements AsyncDisposable {
   async run(script: string, ...args: readonly string[]): Promise<string> {
     this.refuseEnded();
     const { exitCode, stdout, stderr } = await Shell.in(this.container).run(`${setUp}; ${script}`, ...args);
-    if (exitCode !== 0) throw new UserError(lastWords(stderr || stdout));
-    return stdout;
+    if (exitCode === 0) return stdout;
+    const said = lastWords(stderr || stdout);
+    throw new UserError([said, ...adviseTriggers(said)].join("\n"));
   }
 
   /** SQL that returns one value, or nothing. `options` follow the service's name in libpq's connection string. */
@@ -162,6 +163,15 @@ const lastWords = (text: string): string =>
     .slice(-12)
     .map((line) => line.replace(/^(?:psql|pg_dump|pg_restore)(?::<stdin>:\d+)?: (?:error: )?/, ""))
     .join("\n");
+
+/** Pure. `said`: PostgreSQL's errors. pg_dump names such a trigger by a number that it has nowhere else. */
+export function adviseTriggers(said: string): string[] {
+  const table = /trigger "RI_ConstraintTrigger_\w+" for table "(.+)" does not exist/.exec(said)?.[1];
+  if (table === undefined) return [];
+  return [
+    `The triggers of a foreign key are disabled on the partition ${table}, and no dump of that can be loaded. Where it comes from, as a superuser: \`alter table … enable trigger all\`. If all that is left is a dump: from its text (pg_restore -f old.sql), remove the lines with RI_ConstraintTrigger.`,
+  ];
+}
 
 /** What the files hold that an address names, on the machine of whoever has written it. */
 export function readFiles(conninfo: Conninfo): Record<string, string> {

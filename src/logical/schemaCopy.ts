@@ -59,10 +59,13 @@ export async function rolesOf(client: Client): Promise<readonly string[]> {
 const inTemporaryFolder = `cd "$(mktemp -d)"
 trap 'rm -rf "$PWD"' EXIT`;
 
-/** Prints the schema of the database `$1` as SQL: all that is the application's, perhaps as a snapshot saw it. */
+/**
+ * Prints the schema of the database `$1` as SQL: all that is the application's, perhaps as a snapshot saw it. Not that a foreign key's
+ * triggers are disabled on a partition: pg_dump names them by numbers that they have nowhere else.
+ */
 export const dumpSchema = `pg_dump -d "$1" \${SNAPSHOT:+"--snapshot=$SNAPSHOT"} -Fc --schema-only --exclude-schema='postgres_cluster|postgres_cluster_upgrade' --no-publications --no-subscriptions -f schema
 pg_restore --list schema > all
-grep -Ev ' EVENT TRIGGER | TRIGGER .* postgres_cluster_truncate ' all > list
+grep -Ev ' EVENT TRIGGER | TRIGGER .* (postgres_cluster_truncate|RI_ConstraintTrigger_[ac]_[0-9]+) ' all > list
 pg_restore --use-list=list -f - schema`;
 
 /**

@@ -227,7 +227,9 @@ const copiedInPart = `select name as table from unnest($1::text[]) name join pos
 const lackingSchemas = `select distinct format('create schema %I', part[1]) as make from unnest($1::text[]) name, parse_ident(name) part
   where cardinality(part) = 2 and not exists (select from pg_namespace where nspname = part[1])`;
 
+/** Without what no other server can load: see `dumpSchema`. */
 const makeTables = `set -euo pipefail
 export PGOPTIONS="-c search_path="
 pg_dump -d "$1" --schema-only --no-publications "\${@:2}" |
+  sed -E '/^ALTER TABLE .* TRIGGER "RI_ConstraintTrigger_[ac]_[0-9]+";$/d' |
   PGOPTIONS="$PGOPTIONS -c event_triggers=off" psql -X -q -1 -v ON_ERROR_STOP=1 -d "$0" -o /dev/null`;

@@ -294,6 +294,9 @@ test("migrations: keys to a table that is not published, an enum's new value in 
   await stack.cluster.container("pg-1").run(["psql", "-d", "app", ...statements.flatMap((each) => ["-c", each])]);
   expect(await stack.faults()).toEqual([]);
   expect(await stack.onSubscriber("select id from trips.stops")).toEqual([{ id: 11 }]);
+  // They stay disabled, which pg_dump writes in a way that can't be loaded.
+  stack.declare("after.sql", "alter table trips.rides add note text");
+  await stack.cluster.up();
 });
 
 test("a function that an index calls never runs as superuser, whatever is done to its table", async () => {
