@@ -308,9 +308,10 @@ end $$;
 -- What sends and runs statements belongs to the database's owner, so that it has no more rights than he. It would go with the rest.
 create or replace function postgres_cluster.keep_own() returns event_trigger language plpgsql set search_path = '' as $$
 begin
-  if exists (select from pg_event_trigger_dropped_objects() where object_type = 'function' and schema_name = 'postgres_cluster') then
+  if exists (select from pg_event_trigger_dropped_objects() where object_type = 'function' and schema_name = 'postgres_cluster'
+                and address_names[2] in ('send_change', 'name_extensions', 'run_statement')) then
     raise dependent_objects_still_exist using message = 'this would also drop what brings schema changes to subscribers',
-      hint = 'To begin anew, drop your schemas: `drop schema public cascade; create schema public`. Then make the tables again, and run `up`.';
+      hint = 'Leave out the schema postgres_cluster. To begin anew, drop your schemas: `drop schema public cascade; create schema public`. Then make the tables again, and run `up`.';
   end if;
 end $$;
 
@@ -362,7 +363,8 @@ create event trigger postgres_cluster_changes on ddl_command_end execute functio
 drop event trigger if exists postgres_cluster_drops;
 create event trigger postgres_cluster_drops on sql_drop execute function postgres_cluster.send_change();
 drop event trigger if exists postgres_cluster_keeps;
-create event trigger postgres_cluster_keeps on sql_drop when tag in ('DROP OWNED') execute function postgres_cluster.keep_own();
+create event trigger postgres_cluster_keeps on sql_drop when tag in ('DROP OWNED', 'DROP FUNCTION', 'DROP ROUTINE')
+  execute function postgres_cluster.keep_own();
 drop event trigger if exists postgres_cluster_rewrites;
 create event trigger postgres_cluster_rewrites on table_rewrite execute function postgres_cluster.note_rewrite();
 drop event trigger if exists postgres_cluster_extensions;

@@ -19,9 +19,10 @@ export async function setUp(client: Client, owner: string): Promise<void> {
   const sql = text.join("\n").replaceAll("OWNER", pg.escapeIdentifier(owner));
   const version = hash("sha256", sql);
   const { rows } = await client.query(
-    "select obj_description(to_regnamespace('postgres_cluster'), 'pg_namespace') as version",
+    `select obj_description(to_regnamespace('postgres_cluster'), 'pg_namespace') as version,
+      (select count(*) = 2 from pg_event_trigger where evtname in ('postgres_cluster_changes', 'postgres_cluster_drops')) as sends`,
   );
-  if (rows[0].version === version) return;
+  if (rows[0].version === version && rows[0].sends) return;
   await client.query(`begin; ${sql}; comment on schema postgres_cluster is '${version}'; commit`);
 }
 

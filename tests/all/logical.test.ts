@@ -332,7 +332,12 @@ test("tables that were made without a word are named, and `up` makes and copies 
 });
 
 test("the owner can't drop what sends his changes, along with all else that he owns", async () => {
-  await expect(asApplication("drop owned by current_user cascade")).rejects.toThrow("brings schema changes");
+  for (const drop of ["owned by current_user", "routine postgres_cluster.send_change"])
+    await expect(asApplication(`drop ${drop} cascade`)).rejects.toThrow("brings schema changes");
+  await stack.onPublisher("drop event trigger postgres_cluster_changes");
+  await stack.cluster.up();
+  await asApplication("alter table orders add sent_again int");
+  expect(await stack.faults()).toEqual([]);
 });
 
 test("`up` fails while a subscriber differs, also without an edit", async () => {
