@@ -59,9 +59,8 @@ def explained(said: str, everything: str = "") -> Failure:
 
 def refusal(said: str) -> Failure | None:
     """By a bucket, whose reason stands at the end of all headers, in XML."""
-    if busy := re.search(
-        r": \[(5\d\d|408|429)\] (.*)", said
-    ):  # all that pgBackRest says when it has tried for a minute
+    # All that pgBackRest says when it has tried for a minute.
+    if busy := re.search(r": \[(5\d\d|408|429)\] (.*)", said):
         return Failure(f"the bucket keeps answering {busy[1]} {busy[2]}".strip(), "bucket")
     status = re.search(r"HTTP request failed with (\d+)(?: \((.+?)\))?", said)
     if status is None:
