@@ -15,6 +15,8 @@ ARG UPDATED
 
 # Debian has one version of PostgreSQL. The others come from PostgreSQL's own repository, and nothing else does, unless they are newer than
 # Debian's Patroni and pgBackRest. Of the extensions that every image has, some may have no package for a new version yet.
+# The second dist-upgrade is for pinned packages that are already installed. Until its release, a version's libpq5 is in a component of its own.
+# Since PostgreSQL 18, JIT compilation is a separate package.
 # A fixed uid, so that volumes keep their owner when the image is rebuilt. Debian's default cluster is not created.
 # tzdata-legacy: clients still send names such as US/Eastern. en_US.UTF-8: dumps made with the official image name it.
 RUN groupadd --system --gid 999 postgres \
@@ -31,16 +33,17 @@ RUN groupadd --system --gid 999 postgres \
       printf "Package: %s\nPin: release n=$release\nPin-Priority: %s\n\n" \
         "*" -1 "postgresql-${POSTGRES_VERSION}* postgresql-client-${POSTGRES_VERSION} libpq5 $tools" 600 \
         > /etc/apt/preferences.d/pgdg; \
-      /usr/share/postgresql-common/pgdg/apt.postgresql.org.sh -y; \
+      /usr/share/postgresql-common/pgdg/apt.postgresql.org.sh -y ${tools:+-c "$POSTGRES_VERSION"}; \
+      apt-get dist-upgrade -y --no-install-recommends; \
     fi \
  && apt-get install -y --no-install-recommends \
       "postgresql-${POSTGRES_VERSION}" patroni python3-etcd etcd-server etcd-client haproxy pgbackrest pgbouncer zstd curl socat \
- && apt-cache pkgnames "postgresql-${POSTGRES_VERSION}-" | grep -Ex '[a-z]+-[0-9]+-(cron|partman|pgaudit|pgvector|repack|wal2json)' \
+ && apt-cache pkgnames "postgresql-${POSTGRES_VERSION}-" | grep -Ex '[a-z]+-[0-9]+-(cron|jit|partman|pgaudit|pgvector|repack|wal2json)' \
     | xargs apt-get install -y --no-install-recommends \
  && rm -rf /var/lib/apt/lists/* /var/lib/postgresql/* /var/lib/etcd /var/cache/apt/* /var/log/apt /var/log/dpkg.log \
  && install -d -o postgres -g postgres -m 0700 \
       /var/lib/postgresql /var/lib/etcd /var/lib/pgbackrest /etc/postgres-cluster /run/postgres-cluster /run/postgresql /usr/local/share/trial \
- && for program in arbiter backup clone node notify pool rewind seed survey; do \
+ && for program in arbiter backup clone node notify pool reconnect rewind seed survey; do \
       ln -s "../lib/postgres-cluster/$program.py" "/usr/local/bin/$program"; \
     done
 
@@ -67,8 +70,6 @@ COPY --chmod=755 *.py /usr/local/lib/postgres-cluster/
 # Containers can't write there, and would compile it at every start.
 USER root
 RUN python3 -m compileall -q /usr/local/lib/postgres-cluster
-# Not with the links above, where a change would bring other packages along.
-RUN ln -s ../lib/postgres-cluster/reconnect.py /usr/local/bin/reconnect
 USER postgres
 # A Patroni in which something has moved ends the build, and not the nodes after an update.
 RUN /usr/local/lib/postgres-cluster/fit.py && rm -r /run/postgresql/upstream
