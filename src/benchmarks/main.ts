@@ -12,6 +12,7 @@ import { engineAt } from "../place/engineAt.ts";
 import { prepare } from "../toolchain/prepare.ts";
 import { backupContestants, burdenContestants, restoreContestants, standbyContestants } from "./backups.ts";
 import { BarePulumi } from "./barePulumi.ts";
+import { blockedReplayContestants } from "./blockedReplay.ts";
 import { ByHand, type Model } from "./byHand.ts";
 import { hostContestants } from "./hosts.ts";
 import { importContestants } from "./import.ts";
@@ -33,6 +34,12 @@ const clients = 8;
 const benchmarks: Readonly<Record<string, Benchmark>> = {
   failover: drilled("kill", "leader killed under load: longest gap in acknowledged writes", 0.8),
   switchover: drilled("switchover", "switchover under load: longest gap in acknowledged writes", 0.8),
+  "blocked-failover": {
+    title: "queries block WAL replay on both standbys: longest gap in acknowledged writes",
+    unit: "s",
+    targets: ["leader killed", "switchover"].map((of) => ({ of, atMost: 2 })),
+    contestants: (resources) => blockedReplayContestants(resources, { clients, rate }),
+  },
   changes: {
     title: "longest gap in acknowledged writes while `up` applies an edit",
     unit: "s",

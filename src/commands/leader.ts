@@ -1,10 +1,11 @@
-import type { Client } from "pg";
 import { run } from "../core/command.ts";
 import { isEntrance } from "../core/plan.ts";
 import { formatBytes } from "../core/units.ts";
 import { UserError } from "../core/userError.ts";
+import { askServer } from "../health/server.ts";
 import { awaitCopiedSlots } from "../nodes/copiedSlots.ts";
 import { type Member, Patroni } from "../nodes/patroni.ts";
+import { describePendingPromotion } from "../nodes/promotion.ts";
 import { refuseLosses, switchOver } from "../nodes/switchOver.ts";
 import { complaintsOf } from "../place/explain.ts";
 import { Connections } from "../place/sql.ts";
@@ -40,7 +41,6 @@ export async function switchover({ stack, to, allowDataLoss, wait }: SwitchoverO
       `${leader.name} can't hand over yet: PostgreSQL has no copy of slot ${lacking}, and its reader would miss changes. Let it read on, and try again. If nobody needs it: --allow-data-loss`,
     );
   }
-  await sayWhoHoldsUp(patroni, members, connections);
   await switchOver(container, leader.name, to, say, wait);
   const successor = await patroni.awaitFollowers({
     timeout: 60_000,
@@ -69,11 +69,7 @@ export interface FailoverOptions {
 export async function failover({ stack, to, allowDataLoss }: FailoverOptions): Promise<number> {
   const patroni = await patroniOf(stack, to);
   const leader = await patroni.leader();
-  if (leader) {
-    throw new UserError(
-      `${leader.name} leads, so nothing has to be given up. For a planned change: ${run("switchover")} --stack ${stack}`,
-    );
-  }
+  if (leader) throw new UserError(await whyNoFailover(patroni, leader.name, stack));
   const received = await positions(patroni);
   const [best] = received.filter(({ name }) => to === undefined || name === to);
   if (best === undefined) {
@@ -94,6 +90,16 @@ export async function failover({ stack, to, allowDataLoss }: FailoverOptions): P
   const answer = await patroni.ask(best.name, "POST", "/failover", { candidate: best.name });
   if (answer?.status !== 200) throw new UserError(`Patroni refuses: ${answer?.body ?? `${best.name} does not answer`}`);
   return done(`${best.name} leads now.`);
+}
+
+/** Holding the leader lock does not mean that a node accepts writes. */
+async function whyNoFailover(patroni: Patroni, leader: string, stack: string): Promise<string> {
+  await using connections = new Connections();
+  const server = await connections.useIfUp(patroni.container(leader), (client) => askServer(client, "postgres"));
+  const details = `Details: ${run("status")} --stack ${stack}`;
+  if (server === undefined) return `${leader} holds the leader lock, but PostgreSQL does not answer there. ${details}`;
+  if (server.standby) return `${leader} ${describePendingPromotion(server)}. ${details}`;
+  return `${leader} is the primary, so no failover is needed. For a planned change: ${run("switchover")} --stack ${stack}`;
 }
 
 const say = (line: string) => void process.stderr.write(`${line}\n`);
@@ -131,28 +137,4 @@ async function positions(patroni: Patroni): Promise<{ name: string; lsn: number 
     }),
   );
   return all.flat().sort((a, b) => b.lsn - a.lsn);
-}
-
-/**
- * A query on a standby can hold up its replay, and a node is promoted only when it has replayed everything. Names such
- * sessions before the switchover begins; `max_standby_streaming_delay` ends them.
- */
-async function sayWhoHoldsUp(patroni: Patroni, members: readonly Member[], connections: Connections): Promise<void> {
-  const standbys = members.filter(({ role }) => role !== "leader");
-  await Promise.all(
-    standbys.map(async ({ name }) => {
-      const found = await connections.useIfUp(patroni.container(name), heldUpBy);
-      for (const who of found ?? []) process.stderr.write(`${name}: replay waits for ${who}\n`);
-    }),
-  );
-}
-
-async function heldUpBy(client: Client): Promise<string[]> {
-  const { rows } = await client.query(
-    `select format('%s of %s, running for %s: %s', coalesce(nullif(application_name, ''), 'a session'), usename,
-       date_trunc('second', now() - query_start), left(query, 60)) as who
-     from pg_stat_activity
-     where pid in (select unnest(pg_blocking_pids(pid)) from pg_stat_activity where backend_type = 'startup')`,
-  );
-  return rows.map(({ who }) => who);
 }

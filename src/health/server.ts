@@ -17,6 +17,8 @@ export interface Server {
   /** On a standby: since the last replayed commit; 0 if all that was received is replayed. */
   readonly replayLagSeconds: number | null;
   readonly replayPaused: boolean;
+  /** On a standby: the received WAL that is not replayed yet, and what the startup process waits for, such as `Lock:relation`. */
+  readonly replay: { readonly bytes: number; readonly waitEvent: string | null } | null;
   readonly standbys: readonly Standby[];
   readonly slots: readonly Slot[];
   /** Values in force. */
@@ -114,6 +116,8 @@ select json_build_object(
   'replayLagSeconds', case when standby then
     case when flushed <= replayed then 0 else extract(epoch from now() - pg_last_xact_replay_timestamp()) end end,
   'replayPaused', standby and pg_is_wal_replay_paused(),
+  'replay', (select json_build_object('bytes', greatest(0, flushed - replayed), 'waitEvent', wait_event_type || ':' || wait_event)
+    from pg_stat_activity where standby and backend_type = 'startup'),
   'standbys', ${rows(`
     select application_name as name, state, sync_state as "syncState", slot_name as slot, version as tls,
         greatest(0, flushed - flush_lsn) as "flushLag", greatest(0, flushed - replay_lsn) as "replayLag"

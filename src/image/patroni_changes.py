@@ -33,6 +33,7 @@ from patroni.postgresql.sync import SyncHandler, parse_sync_standby_names
 from patroni.request import PatroniRequest
 from patroni.utils import polling_loop
 from promotion import FreeTimeline, end_sooner
+from recovery_conflicts import RecoveryConflicts
 from replacing import expect, replace, wrap
 from rewind import FormerLead, note_forced_failover
 from role import PLAIN_SESSION, Role, ask_role, tell_role
@@ -308,6 +309,7 @@ def run_with_changes(run, patroni):
     forget_removed_nodes(patroni)
     SlotCopies(patroni).apply()
     Departures(patroni.postgresql).apply()
+    RecoveryConflicts(patroni).apply(RestApiHandler)
     standstill.apply(patroni)
     succession.start(patroni)
     Measures(patroni).apply()

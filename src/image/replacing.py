@@ -52,13 +52,13 @@ def with_slots(server: Any, what: str, look: Callable[[Any], None]) -> None:
     wrap(server.slots_handler, "sync_replication_slots", look_and_sync)
 
 
-def add_page(api: Any, name: str, ask: Callable[[], Any]) -> None:
-    """`GET /name`, with an answer in JSON. Patroni finds it by its name in the class that answers."""
+def add_page(api: Any, name: str, ask: Callable[[], Any], method: str = "GET") -> None:
+    """`GET /name`, or another method, with an answer in JSON. Patroni finds it by its name in the class that answers."""
 
     def answer(handler: Any) -> None:
         handler.write_response(200, json.dumps(ask()), content_type="application/json")
 
-    setattr(api, f"do_GET_{name}", answer)
+    setattr(api, f"do_{method}_{name}", answer)
 
 
 def expect(owner: Any, *names: str) -> None:

@@ -3,14 +3,17 @@ import { paths } from "../core/paths.ts";
 import { type ClusterPlan, withRole } from "../core/plan.ts";
 import { formatBytes } from "../core/units.ts";
 import { UserError } from "../core/userError.ts";
+import { askServer } from "../health/server.ts";
 import { containerOf, whySilent } from "../place/cluster.ts";
 import { Container, unlessEnded } from "../place/container.ts";
 import { engineAt } from "../place/engineAt.ts";
 import { complaintsOf } from "../place/explain.ts";
 import { butFiles, isNearlyFull, roomOf } from "../place/room.ts";
 import { Shell } from "../place/shell.ts";
+import { Connections } from "../place/sql.ts";
 import { until } from "../place/until.ts";
 import { askPatroni, cloneAnew, endMaintenance, leads, type Member, type Patroni, serves } from "./patroni.ts";
+import { describePendingPromotion } from "./promotion.ts";
 import { switchOver } from "./switchOver.ts";
 import { explainLoss } from "./volumes.ts";
 
@@ -171,10 +174,27 @@ async function stuck(
     line: now.get(node) ?? `${node}: unknown to the cluster`,
     container: patroni.container(node),
   }));
+  const leader = members?.find(leads)?.name;
+  await using connections = new Connections();
+  const server =
+    leader === undefined
+      ? undefined
+      : await connections.useIfUp(patroni.container(leader), (client) => askServer(client, plan.database));
+  const seconds = patience / 1000;
+  if (leader && server?.standby) {
+    // No standby can follow until then, so their logs would only mislead.
+    const what = `No progress for ${seconds} s: ${leader} ${describePendingPromotion(server)}.`;
+    return new UserError(`${what}\n${await complaintsOf(patroni.container(leader))}`);
+  }
+  const waitedFor =
+    leader === undefined ? "a primary to be elected" : `${failing.join(", ") || "all nodes"} to join the cluster`;
+  const what = `No progress for ${seconds} s while waiting for ${waitedFor}.`;
+  const clonable = server && disks.length === 0 ? failing.filter((node) => node !== leader) : [];
+  const advice = clonable.map(
+    (node) =>
+      `If the log above shows that ${node} cannot recover, replace its data with a copy from ${leader}: ${cloneAnew(plan, node)}`,
+  );
   const logs = [...arbiters, ...nodes].map(async ({ line, container }) => `${line}\n${await complaintsOf(container)}`);
-  const what = `The cluster does not get whole: nothing new has happened for ${patience / 1000} s.`;
-  const anew = members?.some(leads) && disks.length === 0 ? failing : [];
-  const advice = anew.map((node) => `If the data of ${node} is damaged, clone it anew: ${cloneAnew(plan, node)}`);
   return new UserError([[what, ...disks].join("\n"), ...(await Promise.all(logs)), ...advice].join("\n\n"));
 }
 

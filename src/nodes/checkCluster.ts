@@ -18,6 +18,7 @@ import type { Server } from "../health/server.ts";
 import { remedyOfFull } from "../health/sessions.ts";
 import { isWell } from "./arbiter.ts";
 import { leads } from "./patroni.ts";
+import { describePendingPromotion } from "./promotion.ts";
 
 /** Of one Patroni cluster: who leads, who follows, for whom commits wait, and with which settings. */
 export function examineCluster(evidence: Evidence, scope: ScopePlan): Finding[] {
@@ -61,9 +62,12 @@ function examineLeader(evidence: Evidence, scope: ScopePlan): Finding[] {
     const what = `nobody can say whether a node accepts writes: no answer from ${silent.join(" and ")}`;
     findings.push(fail("leader", what, unreachable.length > 0 ? "see what else was found" : log));
   } else if (writable.length === 0 && leader && containers[leader]?.state === "running") {
-    findings.push(
-      fail("leader", "leads, and its server does not answer", docker(plan, "logs --tail 50", leader), leader),
-    );
+    const server = serverOf(evidence, leader);
+    const what = server
+      ? describePendingPromotion(server)
+      : "holds the leader lock, but PostgreSQL does not answer there";
+    const remedy = `${server ? "writes resume when replay has finished; if it does not advance, see the log: " : ""}${docker(plan, "logs --tail 50", leader)}`;
+    findings.push(fail("leader", what, remedy, leader));
   } else if (writable.length === 0) {
     const away = scope.nodes.filter((node) => containers[node]?.state !== "running");
     const wait = `Patroni waits for ${away.join(" or ")}, which may have rows that the others lack: ${runUp(plan)}. If that is gone for good: ${run("failover")} --stack ${plan.stack}`;

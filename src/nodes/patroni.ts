@@ -15,6 +15,8 @@ export interface Member {
   /** Such as `running`, `streaming`, `starting`, `creating replica`, `stopped`, `start failed`. */
   readonly state: string;
   readonly timeline?: number;
+  /** Where other nodes reach its Patroni. */
+  readonly api_url?: string;
   /** Bytes that it still has to replay; `unknown` while it does not answer. */
   readonly lag?: number | "unknown";
   readonly pending_restart?: boolean;

@@ -1,12 +1,14 @@
 import type { Client, QueryConfig } from "pg";
 import { say } from "../apply/environment.ts";
 import { runningOf } from "../apply/inForce.ts";
-import { run } from "../core/command.ts";
+import { named, run } from "../core/command.ts";
+import { paths } from "../core/paths.ts";
 import type { NodePlan } from "../core/plan.ts";
 import { formatBytes } from "../core/units.ts";
 import { UserError } from "../core/userError.ts";
 import { Container } from "../place/container.ts";
 import type { PortBinding } from "../place/network.ts";
+import { Shell } from "../place/shell.ts";
 import { withConnection } from "../place/sql.ts";
 import { until, untilOrNot } from "../place/until.ts";
 import { lossesOf } from "./losses.ts";
@@ -32,7 +34,8 @@ export async function switchOver(
 ): Promise<string> {
   await awaitVoter(container, candidate);
   await prepareStop(container, leader, say, wait);
-  const ready = await withConnection(container, (client) => awaitReplayed(client, candidate, say));
+  const unblock = (node: string) => unblockReplay(container, node);
+  const ready = await withConnection(container, (client) => awaitReplayed(client, candidate, say, unblock));
   const answer = await askPatroni(container, "POST", "/switchover", { leader, candidate: ready });
   if (answer && isRefusal(answer, await membersSeenBy(container), leader)) {
     const reasons = refusalIn(await container.logTail(200));
@@ -59,28 +62,51 @@ const unreplayed = `select application_name as name, greatest($1 - replay_lsn, 0
 
 /**
  * Patroni looks only at what a standby has received, and nobody can write until that is replayed. So this waits while clients still go on.
- * Returns who is to lead: the `candidate`, else one that is ready, or undefined if all are.
+ * Returns who is to lead: the `candidate`, else one that is ready, or undefined if all are. `unblock` is called for a node whose replay does
+ * not advance, and returns the sessions that it has terminated.
  */
 export async function awaitReplayed(
   leader: Pick<Client, "query">,
   candidate: string | undefined,
   say: (line: string) => void,
+  unblock: (node: string) => Promise<readonly string[]>,
 ): Promise<string | undefined> {
   const [{ lsn }] = (await leader.query("select pg_current_wal_flush_lsn() as lsn")).rows;
   let behind = "";
+  let previous: { name: string; bytes: number } | undefined;
   const timer = setTimeout(() => say(`${behind}; writes go on meanwhile`), 2_000);
   const look = async () => {
     const { rows } = await leader.query<{ name: string; bytes: number }>(unreplayed, [lsn]);
     const best = rows.find(({ name }) => name === (candidate ?? name));
     // Of one that does not follow, Patroni says why it can't lead.
     if (!best || rows.every(({ bytes }) => bytes === 0)) return { name: candidate };
+    if (best.bytes === 0) return best;
+    const isStalled = best.name === previous?.name && best.bytes === previous.bytes;
+    previous = best;
     behind = `${best.name} has ${formatBytes(best.bytes)} of WAL to replay first`;
-    return best.bytes === 0 ? best : undefined;
+    for (const session of isStalled ? await unblock(best.name) : []) {
+      say(`${best.name}: WAL replay was blocked; terminated ${session}`);
+    }
+    return undefined;
   };
   const onTimeout = () =>
-    new UserError(`${behind}, and gets no further: a query there, or its disk, holds it up. The same node leads.`);
+    new UserError(
+      `${behind}, and replay has not advanced for 60 s. The primary is unchanged; \`${named("status")}\` shows the state of the standbys.`,
+    );
   const waited = until(look, { timeout: 60_000, progress: () => behind, onTimeout });
   return (await waited.finally(() => clearTimeout(timer))).name;
+}
+
+/**
+ * Has a standby terminate the sessions that block its replay (image/recovery_conflicts.py), and returns them. The request goes through the
+ * leader, which reaches every member. Empty if the standby does not answer, or runs an image of an earlier release.
+ */
+async function unblockReplay(leader: Container, node: string): Promise<readonly string[]> {
+  const url = (await membersSeenBy(leader)).find(({ name }) => name === node)?.api_url;
+  if (url === undefined) return [];
+  const post = `curl -sf -X POST --max-time 5 --cacert ${paths.ca} --cert ${paths.certificate} "$1"`;
+  const { exitCode, stdout } = await Shell.in(leader).run(post, new URL("/unblock", url).href);
+  return exitCode === 0 ? JSON.parse(stdout) : [];
 }
 
 /**

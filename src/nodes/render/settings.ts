@@ -54,7 +54,7 @@ export const defaultParameters: Readonly<Record<string, string>> = {
   max_replication_slots: "20",
   // A dead standby must not fill the primary's disk; one that has missed more is cloned again.
   max_slot_wal_keep_size: "4GB",
-  // A long query on a standby holds up replay for at most this long, and with it a failover.
+  // A long query on a standby holds up replay for at most this long. A failover does not wait for it.
   max_standby_streaming_delay: "30s",
   max_wal_senders: "20",
   ssl_min_protocol_version: "TLSv1.3",

@@ -47,6 +47,7 @@ function evidenceOf(plan: ClusterPlan, changes: Readonly<Record<string, Partial<
       flushed: 0,
       replayLagSeconds: 0,
       replayPaused: false,
+      replay: null,
       standbys: primary ? [standby("pg-2"), standby("pg-3")] : [],
       slots: primary ? [{ name: "pg_2", copied: null, status: "reserved", active: true, kept: 0, left: 4e9 }] : [],
       settings: {

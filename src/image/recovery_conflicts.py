@@ -1,0 +1,112 @@
+"""Terminates the sessions that block WAL replay on a standby, when the cluster depends on that replay.
+
+PostgreSQL lets a conflicting query run for `max_standby_streaming_delay`, or forever with -1. That is the user's choice while the standby
+streams from the primary. But the blocked startup process is also the one that promotes the server and that connects to a new primary. So
+once the standby no longer streams from the current leader, a blocked replay would hold up its own promotion, or the quorum commits of the
+node that was promoted.
+"""
+
+import contextlib
+import logging
+import os
+import signal
+import threading
+import time
+from collections.abc import Callable
+from typing import Any
+
+from replacing import add_page, wrap
+
+POLL_SECONDS = 0.02
+
+logger = logging.getLogger(__name__)
+
+# Without a known leader, any primary counts.
+IS_DETACHED = """select pg_is_in_recovery() and not exists (select from pg_stat_wal_receiver
+    where status = 'streaming' and coalesce((sender_host, sender_port) = (%s, %s::int), true))"""
+
+# No row once replay has reached the end of the local WAL.
+STARTUP = """select pid, wait_event_type = 'Lock' or wait_event ~ '^(BufferPin|BufferCleanup|RecoveryConflict)'
+    from pg_stat_activity where backend_type = 'startup'
+        and coalesce(wait_event, '') not in ('RecoveryRetrieveRetryInterval', 'RecoveryWalStream', 'RecoveryPause')"""
+
+# pg_blocking_pids() ignores the startup process. PostgreSQL shows who holds a lock, but not who pins a buffer or whose snapshot is too
+# old: for those conflicts, every session with an open transaction, or with a snapshot, is a candidate.
+BLOCKERS = """with locks as materialized (select * from pg_locks)
+select a.pid, a.usename, a.application_name, a.datname,
+    case startup.wait_event when 'RecoveryConflictSnapshot' then 'snapshot' when 'RecoveryConflictTablespace' then 'tablespace'
+        else case startup.wait_event_type when 'Lock' then 'lock' else 'buffer pin' end end as conflict
+  from pg_stat_activity startup, pg_stat_activity a
+  where startup.backend_type = 'startup' and a.backend_type = 'client backend'
+    and not (a.usename = 'postgres' and a.application_name ~ '^(Patroni|role$|measures$)')
+    and case
+      when startup.wait_event_type = 'Lock' then a.pid in (
+        select held.pid from locks held join locks wanted using (locktype, database, relation)
+          where wanted.pid = startup.pid and not wanted.granted and held.granted)
+      when startup.wait_event = 'RecoveryConflictSnapshot' then a.backend_xmin is not null
+      when startup.wait_event in ('BufferPin', 'BufferCleanup', 'RecoveryConflictTablespace') then a.pid in (
+        select pid from locks where locktype = 'virtualxid' and granted)
+    end
+  order by a.xact_start"""
+
+TERMINATE = f"select *, pg_terminate_backend(pid) from ({BLOCKERS}) as blocker"
+
+
+class RecoveryConflicts:
+    def __init__(self, patroni: Any) -> None:
+        self.ha, self.server = patroni.ha, patroni.postgresql
+        self.cycle_began = threading.Event()
+
+    def apply(self, api: Any) -> None:
+        """`POST /unblock` is for a switchover, whose candidate catches up while the primary still accepts writes."""
+        wrap(self.ha, "load_cluster_from_dcs", self.load_and_wake)
+        add_page(api, "unblock", self.terminate_blockers, "POST")
+        threading.Thread(target=self.watch, daemon=True).start()
+
+    def load_and_wake(self, load: Callable[[], None]) -> None:
+        """Patroni loads the cluster every second, and at once when the leader changes."""
+        try:
+            load()
+        finally:
+            self.cycle_began.set()
+
+    def watch(self) -> None:
+        last_error = ""
+        while self.cycle_began.wait():
+            self.cycle_began.clear()
+            try:
+                while self.is_detached() and self.unblock():
+                    time.sleep(POLL_SECONDS)
+                last_error = ""
+            except Exception as error:  # the server may be stopping; the next cycle tries again
+                if last_error != str(error):
+                    last_error = str(error)
+                    logger.info("cannot check for recovery conflicts: %s", error)
+
+    def is_detached(self) -> bool:
+        if self.server.state != "running" or self.server.role == "primary":
+            return False
+        leader = self.ha.cluster and self.ha.cluster.leader
+        address = leader.conn_kwargs() if leader and leader.conn_url else {}
+        return self.server.query(IS_DETACHED, address.get("host"), address.get("port"), retry=False)[0][0]
+
+    def unblock(self) -> bool:
+        """Returns whether there is still WAL to replay, which may bring the next conflict."""
+        for pid, is_blocked in self.server.query(STARTUP, retry=False):
+            if is_blocked:
+                self.terminate_blockers()
+                # It checks a snapshot conflict only once a second, unless a signal interrupts its sleep.
+                with contextlib.suppress(ProcessLookupError):
+                    os.kill(pid, signal.SIGHUP)
+            return True
+        return False
+
+    def terminate_blockers(self) -> list[str]:
+        """Returns a line for each session."""
+        terminated = [
+            f"session {pid} of {user}{f' ({application})' if application else ''} in {database}: {conflict} conflict"
+            for pid, user, application, database, conflict, _ in self.server.query(TERMINATE, retry=False)
+        ]
+        for session in terminated:
+            logger.warning("WAL replay was blocked; terminated %s", session)
+        return terminated
