@@ -278,7 +278,7 @@ describe("a primary that can't be looked into", () => {
     expect(blind?.detail).toMatch(/^nobody can say whether a node accepts writes: .* pg-1/);
     expect(unseen({ state: "unknown" }, { unit: { members: [] } })[0]?.detail).toBe("no node accepts writes");
     expect(unseen({ state: "absent" })[1]?.detail).toBe("no node accepts writes");
-    expect(unseen({ state: "running", address: "10.0.0.1" })[1]?.detail).toMatch(/^leads, and its server does not/);
+    expect(unseen({ state: "running", address: "10.0.0.1" })[1]?.detail).toMatch(/PostgreSQL does not answer/);
   });
 });
 
