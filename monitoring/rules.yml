@@ -61,7 +61,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.cluster }}: {{ $labels.instance }} answers, but has not known for {{ $value | humanizeDuration }} how its {{ $labels.part }} is: no other alert can tell"
-          description: "its log says why: docker logs --tail 50 {{ $labels.cluster }}-{{ $labels.instance }}"
+          description: "its log says why: npm run logs -- --stack {{ $labels.cluster }} {{ $labels.instance }}"
       - alert: PostgresPartDown
         expr: up{job="postgres-cluster"} < 1
         for: 60s
@@ -92,7 +92,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.cluster }}: {{ $value | humanizePercentage }} of `max_wal_senders` are in use, and {{ $labels.user }} has several that read from no lasting slot; at 100 %, no standby can connect"
-          description: stop that consumer, if it connects again and again; `docker exec {{ $labels.cluster }}-{{ $labels.instance }} psql -c "select pg_terminate_backend(pid) from pg_stat_replication where usesysid = {{ $labels.oid }}"` ends its connections. If it needs them, raise `max_wal_senders` in `parameters`
+          description: stop that consumer, if it connects again and again; `npm run psql -- --stack {{ $labels.cluster }} --superuser --node {{ $labels.instance }} -- -c "select pg_terminate_backend(pid) from pg_stat_replication where usesysid = {{ $labels.oid }}"` ends its connections. If it needs them, raise `max_wal_senders` in `parameters`
       - alert: PostgresSubscriptionStands
         expr: postgres_cluster_subscription_stands_seconds > 60
         labels:
@@ -106,14 +106,14 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.cluster }}: {{ $labels.database }} has applied nothing of the server that it follows for {{ $value | humanizeDuration }}, and that server keeps all its WAL meanwhile"
-          description: "`docker logs --tail 50 {{ $labels.cluster }}-{{ $labels.instance }}` says why. If that server was away, this ends by itself; otherwise give up, and import anew: npm run import -- --stack {{ $labels.cluster }} --into {{ $labels.database }} --abandon"
+          description: "`npm run logs -- --stack {{ $labels.cluster }} {{ $labels.instance }}` says why. If that server was away, this ends by itself; otherwise give up, and import anew: npm run import -- --stack {{ $labels.cluster }} --into {{ $labels.database }} --abandon"
       - alert: PostgresDatabaseClosed
         expr: postgres_cluster_database_closed > 0
         labels:
           severity: warning
         annotations:
           summary: "{{ $labels.cluster }}: the database {{ $labels.database }} {{ $labels.how }}"
-          description: '`docker exec {{ $labels.cluster }}-{{ $labels.instance }} psql -c "{{ $labels.statement }}"` opens it for new sessions'
+          description: '`npm run psql -- --stack {{ $labels.cluster }} --superuser --node {{ $labels.instance }} -- -c "{{ $labels.statement }}"` opens it for new sessions'
       - alert: PostgresPoolWaits
         expr: postgres_cluster_pool_waits_seconds > 10
         for: 30s
@@ -149,7 +149,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.cluster }}: a backup of {{ $labels.stanza }} has been due for {{ $value | humanizeDuration }}"
-          description: "`docker logs` of the backup container says what it waits for"
+          description: "the backup container's log says what it waits for: npm run logs -- --stack {{ $labels.cluster }} backup"
       - alert: PostgresBackupUnproven
         expr: postgres_cluster_backup_unproven_seconds > 691200
         labels:
@@ -267,21 +267,21 @@ groups:
           severity: info
         annotations:
           summary: "{{ $labels.cluster }}: others have waited for {{ $value | humanizeDuration }} for a lock that a session of {{ $labels.user }} in {{ $labels.database }} holds"
-          description: '`docker exec {{ $labels.cluster }}-{{ $labels.instance }} psql -c "select pg_terminate_backend({{ $labels.pid }})"` ends it. To have PostgreSQL end the next one that does nothing: `idle_in_transaction_session_timeout` in `parameters`'
+          description: '`npm run psql -- --stack {{ $labels.cluster }} --superuser --node {{ $labels.instance }} -- -c "select pg_terminate_backend({{ $labels.pid }})"` ends it. To have PostgreSQL end the next one that does nothing: `idle_in_transaction_session_timeout` in `parameters`'
       - alert: PostgresIdleInTransaction
         expr: postgres_cluster_idle_in_transaction_seconds > 300
         labels:
           severity: info
         annotations:
           summary: "{{ $labels.cluster }}: {{ $labels.user }} has left a transaction in {{ $labels.database }} open for {{ $value | humanizeDuration }} without doing anything: it keeps locks and dead rows"
-          description: '`docker exec {{ $labels.cluster }}-{{ $labels.instance }} psql -c "select pg_terminate_backend({{ $labels.pid }})"` ends it. To have PostgreSQL end the next one: `idle_in_transaction_session_timeout` in `parameters`'
+          description: '`npm run psql -- --stack {{ $labels.cluster }} --superuser --node {{ $labels.instance }} -- -c "select pg_terminate_backend({{ $labels.pid }})"` ends it. To have PostgreSQL end the next one: `idle_in_transaction_session_timeout` in `parameters`'
       - alert: PostgresLongTransaction
         expr: postgres_cluster_longest_transaction_seconds > 900
         labels:
           severity: info
         annotations:
           summary: "{{ $labels.cluster }}: a transaction of {{ $labels.user }} in {{ $labels.database }} has been open for {{ $value | humanizeDuration }}: dead rows are kept until it ends"
-          description: 'if nobody needs what it does: `docker exec {{ $labels.cluster }}-{{ $labels.instance }} psql -c "select pg_terminate_backend({{ $labels.pid }})"` ends it'
+          description: 'if nobody needs what it does: `npm run psql -- --stack {{ $labels.cluster }} --superuser --node {{ $labels.instance }} -- -c "select pg_terminate_backend({{ $labels.pid }})"` ends it'
       - alert: PostgresStandbyBehind
         expr: postgres_cluster_replication_lag_bytes > 100000000
         for: 60s

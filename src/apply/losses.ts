@@ -31,7 +31,7 @@ export async function lossesOn(node: string, container: Container, slots: boolea
   try {
     const databases = await readDatabases(container);
     const losses = databases.flatMap((each) =>
-      lossesIn(slots ? each : { ...each, slots: [] }, container.typed("exec")),
+      lossesIn(slots ? each : { ...each, slots: [] }, container.commands.psql),
     );
     return losses.map(({ what, keep }) => change(what, `to keep them: ${keep}`));
   } catch (error) {

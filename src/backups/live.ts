@@ -1,5 +1,5 @@
 import { hostOf } from "../core/addresses.ts";
-import { run } from "../core/command.ts";
+import { logsCommand, run } from "../core/command.ts";
 import { addressOf } from "../core/paths.ts";
 import { type ClusterPlan, docker, planOf, type ScopePlan } from "../core/plan.ts";
 import { stackConfigPath } from "../core/spec.ts";
@@ -41,7 +41,7 @@ export function examineBackups(evidence: Evidence): Finding[] {
   if (!plan.backups) return [];
   // If its container does not run, that has been found.
   const isSilent = "noAnswer" in backups && evidence.containers.backup?.state === "running";
-  const silent = isSilent ? [fail("backup", backups.noAnswer, docker(plan, "logs --tail 50", "backup"))] : [];
+  const silent = isSilent ? [fail("backup", backups.noAnswer, logsCommand(plan.stack, "backup"))] : [];
   const findings = plan.scopes.flatMap((scope) => {
     const [primary] = writableNodes(evidence, scope);
     const server = primary === undefined ? undefined : serverOf(evidence, primary);
@@ -131,7 +131,7 @@ function remedyFor(code: FaultCode | undefined, plan: ClusterPlan, stanza: strin
     case "no index":
       return `put them back, if there is a copy. Otherwise remove what is left, and the next backup begins by itself: ${forget}`;
     default:
-      return `it is tried again every five minutes. If the repository is damaged: \`${run("backup")} --stack ${stack} --full\`. If its folder was moved or mounted anew: \`${docker(plan, "restart", "backup")}\`. More is in ${docker(plan, "logs --tail 50", "backup")}`;
+      return `it is tried again every five minutes. If the repository is damaged: \`${run("backup")} --stack ${stack} --full\`. If its folder was moved or mounted anew: \`${docker(plan, "restart", "backup")}\`. More is in ${logsCommand(plan.stack, "backup")}`;
   }
 }
 
@@ -142,7 +142,7 @@ function examineWaiting({ at, archiving, slots }: Server, plan: ClusterPlan, nod
   if (age <= limits.archive) return undefined;
   const bytes = slots.find(({ name }) => name === archiveSlot)?.kept ?? waiting * segment;
   const what = `${waiting} WAL files (${formatBytes(bytes)}) wait for the repository, since ${Math.round(age / 60)} min`;
-  const logs = `\`${docker(plan, "logs --tail 50", "backup")}\`, and ${docker(plan, "logs --tail 50", node)}`;
+  const logs = `\`${logsCommand(plan.stack, "backup")}\`, and ${logsCommand(plan.stack, node)}`;
   return fail("archive", what, logs, node);
 }
 

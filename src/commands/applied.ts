@@ -35,8 +35,8 @@ export function appliedBefore(resources: readonly RecordedResource[]): Declared 
 }
 
 /** Of a stack, or of a cluster in a program of somebody's own: that it is there, and that Pulumi can be asked. */
-export const prepareApplied = (name: string): Promise<Prepared> =>
-  prepare({ docker: "answers", ...(stacksIn(projectDir).includes(name) ? { stack: name } : { pulumi: true }) });
+export const prepareApplied = (name: string, { quiet = false } = {}): Promise<Prepared> =>
+  prepare({ docker: "answers", quiet, ...(stacksIn(projectDir).includes(name) ? { stack: name } : { pulumi: true }) });
 
 /** Throws a UserError if the stack never was up. */
 export async function appliedCluster(prepared: Prepared, stack: string): Promise<Applied> {

@@ -3,6 +3,7 @@ import { labels } from "../core/labels.ts";
 import type { ClusterPlan } from "../core/plan.ts";
 import { planCluster } from "../core/planCluster.ts";
 import { loadSpecFromFile } from "../core/read/fromFile.ts";
+import { UserError } from "../core/userError.ts";
 import { Container } from "../place/container.ts";
 import { engineAt } from "../place/engineAt.ts";
 import { prepare } from "../toolchain/prepare.ts";
@@ -12,10 +13,29 @@ import { readStackConfig, stacksIn } from "../toolchain/stack.ts";
 /** What the stack's file declares. Without one, a program of somebody's own has made the cluster, which then says it itself. */
 export async function clusterPlan(stack: string): Promise<ClusterPlan> {
   if (stacksIn(projectDir).includes(stack)) return planCluster(await loadSpecFromFile(projectDir, stack));
-  await prepare({ docker: "answers" });
+  await prepare({ docker: "answers", quiet: true });
   const found = await recordHere(stack);
   if (found === undefined) readStackConfig(projectDir, stack); // says which stacks there are
   return found!.plan;
+}
+
+/**
+ * The same for commands that are needed during an incident: a mistake in the stack file must not hide the running cluster. Then the
+ * plan is that of the last `up`, and the mistake is reported on stderr.
+ */
+export async function runningPlan(stack: string): Promise<ClusterPlan> {
+  try {
+    return await clusterPlan(stack);
+  } catch (error) {
+    if (!(error instanceof UserError) || !stacksIn(projectDir).includes(stack)) throw error;
+    await prepare({ docker: "answers", quiet: true }).catch(() => Promise.reject(error));
+    const found = await recordHere(stack);
+    if (found === undefined) throw error;
+    process.stderr.write(
+      `${error.message}\n\n\`up\` would refuse that stack file. Using the configuration of the last \`up\`.\n`,
+    );
+    return found.plan;
+  }
 }
 
 /** Of its arbiter on the Engine in use. With `hosts`, that has the name of its host in its own. */

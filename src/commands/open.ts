@@ -8,7 +8,7 @@ import { escaped, type Moment, renderPage } from "../health/page.ts";
 import { readStatus } from "../health/status.ts";
 import { Connections } from "../place/sql.ts";
 import { prepare } from "../toolchain/prepare.ts";
-import { clusterPlan } from "./clusterPlan.ts";
+import { runningPlan } from "./clusterPlan.ts";
 import { interruptibly } from "./signals.ts";
 
 export interface OpenOptions {
@@ -20,7 +20,7 @@ export interface OpenOptions {
 /** Serves a page with what `status` says and the last hour, on 127.0.0.1, until Ctrl-C. Changes nothing. */
 export async function open({ stack, port }: OpenOptions): Promise<number> {
   await prepare({ docker: "answers", cluster: stack });
-  await clusterPlan(stack);
+  await runningPlan(stack);
   return interruptibly(async (interrupted) => {
     await using connections = new Connections();
     const server = createServer((request, response) => {
@@ -40,7 +40,7 @@ export async function open({ stack, port }: OpenOptions): Promise<number> {
 }
 
 async function page(stack: string, connections: Connections): Promise<string> {
-  const plan = await clusterPlan(stack); // it may have been edited
+  const plan = await runningPlan(stack); // it may have been edited
   const [status, hours] = await Promise.all([readStatus(plan, connections), readHours(plan)]);
   return renderPage(status, hours, Date.now());
 }

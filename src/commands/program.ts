@@ -200,6 +200,45 @@ function createProgram(done: (exitCode: number) => void): Command {
       const { status } = await import("./status.ts");
       done(await status({ stack: await requireStack(stack, true), json }));
     });
+  const role = new Option("--role <name>", "a declared role, or monitor (default: the database's owner)");
+  const database = new Option("--database <name>", "the database (default: the application's, or the role's first)");
+  stackVerb(
+    "psql",
+    "Open psql on the current primary. It runs in the node's container, so no client has to be installed.",
+    "psql's own; 1 also if no session could be opened.",
+  )
+    .usage("[options] [-- psql's options]")
+    .allowExcessArguments()
+    .addOption(new Option("--read-only", "on a standby").conflicts("node"))
+    .option("--node <name>", "on this node, whatever its role")
+    .addOption(database)
+    .addOption(role)
+    .addOption(new Option("--superuser", "as postgres; needs neither Pulumi nor a password").conflicts("role"))
+    .addHelpText("after", `Example: ${run("psql")} --stack quorum -- -c "select version()"`)
+    .action(async ({ stack, ...options }, command: Command) => {
+      const { psql } = await import("./psql.ts");
+      done(await psql({ stack: await requireStack(stack, true), ...options, rest: command.args }));
+    });
+  stackVerb("url", "Print a connection string, with its password.", "0 printed; 1 an error.")
+    .addOption(new Option("--pooled", "through the pool (`pooling` in the stack file)").conflicts("readOnly"))
+    .option("--read-only", "to any healthy standby")
+    .option("--container", "for a container in the cluster's Docker network")
+    .addOption(database)
+    .addOption(role)
+    .action(async ({ stack, ...options }) => {
+      const { url } = await import("./url.ts");
+      done(await url({ stack: await requireStack(stack, true), ...options }));
+    });
+  stackVerb("logs", "Show the log of the primary, or of any container of the stack.", "0 shown; 1 an error.")
+    .usage("[options] [NODE]")
+    .argument("[NODE]", "a node, or arbiter, proxy, backup, pool … (default: the primary)")
+    .option("-f, --follow", "go on until Ctrl-C")
+    .addOption(positive("-n, --tail <lines>", "lines from the end (default: 100, and all with --since)"))
+    .option("--since <duration>", "only what is newer than 30s, 10m, 2h or 1d", duration)
+    .action(async (name, { stack, ...options }) => {
+      const { logs } = await import("./logs.ts");
+      done(await logs({ stack: await requireStack(stack, true), name, ...options }));
+    });
   stackVerb("watch", "Show throughput and lag of every node until Ctrl-C.", "0 ended by Ctrl-C; 1 an error.")
     .addOption(json)
     .option("-i, --interval <seconds>", "time between two looks", seconds, 1)
@@ -274,11 +313,6 @@ function createProgram(done: (exitCode: number) => void): Command {
       const { importDatabase } = await import("./import.ts");
       done(await importDatabase({ stack: await requireStack(stack, true), ...options }));
     });
-  const positive = (flags: string, description: string) =>
-    new Option(flags, description).argParser((text) => {
-      if (/^[1-9]\d*$/.test(text)) return Number(text);
-      throw new InvalidArgumentError("It has to be a whole number above 0.");
-    });
   stackVerb(
     "drill",
     "Cause a fault on the live cluster while clients write, and account for every row. Nobody helps the cluster.",
@@ -338,6 +372,19 @@ function createProgram(done: (exitCode: number) => void): Command {
     done(await check());
   });
   return program;
+}
+
+const positive = (flags: string, description: string) =>
+  new Option(flags, description).argParser((text) => {
+    if (/^[1-9]\d*$/.test(text)) return Number(text);
+    throw new InvalidArgumentError("It has to be a whole number above 0.");
+  });
+
+/** In seconds. */
+function duration(text: string): number {
+  const [, count, unit] = /^([1-9]\d*)([smhd])$/.exec(text) ?? [];
+  if (unit === undefined) throw new InvalidArgumentError("Give a number and a unit: 30s, 10m, 2h or 1d.");
+  return Number(count) * { s: 1, m: 60, h: 3600, d: 86_400 }[unit]!;
 }
 
 function portNumber(text: string): number {

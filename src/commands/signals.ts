@@ -1,4 +1,5 @@
 import type { ChildProcess } from "node:child_process";
+import { EventEmitter } from "node:events";
 import { constants } from "node:os";
 
 type Signal = "SIGINT" | "SIGTERM" | "SIGHUP";
@@ -15,6 +16,8 @@ let child: ChildProcess | undefined;
 let received: Signal | undefined;
 /** This process's own work in charge: it is told of the first signal and finishes in its own time. */
 let interruption: AbortController | undefined;
+/** A program in a container is in charge: it gets each Ctrl-C through this. */
+let interrupts: EventEmitter | undefined;
 
 /**
  * From now on a signal goes to the child in charge, exactly once, or interrupts the work in charge, or, if there is
@@ -33,6 +36,7 @@ export function listenToSignals(): void {
       if (!toGroup) child?.kill(signal);
     };
     const note = (by: "here" | "bootstrap") => {
+      if (interrupts !== undefined && signal === "SIGINT") return void interrupts.emit("interrupt");
       received ??= signal;
       const second = heard === undefined && interruption?.signal.aborted === true;
       if (child === undefined && (interruption === undefined || second)) process.exit(signalExitCode(signal));
@@ -78,6 +82,16 @@ export async function interruptibly<T>(work: (interrupted: AbortSignal) => Promi
     return await work(interruption.signal);
   } finally {
     interruption = undefined;
+  }
+}
+
+/** Runs work that passes Ctrl-C on to a program elsewhere. Other signals end this process. */
+export async function forwardingInterrupts<T>(work: (interrupts: EventEmitter) => Promise<T>): Promise<T> {
+  interrupts = new EventEmitter();
+  try {
+    return await work(interrupts);
+  } finally {
+    interrupts = undefined;
   }
 }
 

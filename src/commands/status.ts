@@ -11,7 +11,7 @@ import { engineAt } from "../place/engineAt.ts";
 import { Connections } from "../place/sql.ts";
 import { EngineUnreachable } from "../toolchain/engine.ts";
 import { prepare } from "../toolchain/prepare.ts";
-import { clusterPlan } from "./clusterPlan.ts";
+import { runningPlan } from "./clusterPlan.ts";
 import { lookAtPackages } from "./packages.ts";
 
 export interface StatusOptions {
@@ -23,7 +23,7 @@ const exitCodes = { healthy: 0, degraded: 1, down: 2 };
 
 /** The state of a stack's cluster, without Pulumi and without changing anything. Exit code: 0 healthy, 1 degraded, 2 down. */
 export async function status({ stack, json }: StatusOptions): Promise<number> {
-  const plan = await clusterPlan(stack);
+  const plan = await runningPlan(stack);
   const found = await statusNow(plan);
   process.stdout.write(`${json ? JSON.stringify(found, null, 2) : renderStatus(found)}\n`);
   return exitCodes[found.health];

@@ -2,7 +2,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { renderView, Watch } from "../health/watch.ts";
 import { Connections } from "../place/sql.ts";
 import { prepare } from "../toolchain/prepare.ts";
-import { clusterPlan } from "./clusterPlan.ts";
+import { runningPlan } from "./clusterPlan.ts";
 import { interruptibly } from "./signals.ts";
 
 export interface WatchOptions {
@@ -14,7 +14,7 @@ export interface WatchOptions {
 
 /** Shows throughput and lag until Ctrl-C, without changing anything: in place on a terminal, and one below the other else. */
 export async function watch({ stack, interval, json }: WatchOptions): Promise<number> {
-  const plan = await clusterPlan(stack);
+  const plan = await runningPlan(stack);
   await prepare({ docker: "answers", cluster: stack });
   return interruptibly(async (interrupted) => {
     const closed = new AbortController();

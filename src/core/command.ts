@@ -4,7 +4,8 @@ export const isInstalled = import.meta.dirname.includes("/node_modules/");
 /** A command as its user types it; options follow. */
 export function run(verb: string): string {
   if (isInstalled) return `npx postgres-cluster ${verb}`;
-  return verb === "env" ? "npm run --silent env --" : `npm run ${verb} --`;
+  // The output of these two is read by a shell, so npm must not add its own lines.
+  return ["env", "url"].includes(verb) ? `npm run --silent ${verb} --` : `npm run ${verb} --`;
 }
 
 /** The same without options. */
@@ -16,12 +17,19 @@ export const runUp = ({ stack }: { readonly stack: string }, options = ""): stri
 /** For a shell: it stays text, whatever it contains. */
 export const quoted = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`;
 
-/** For a shell on the Docker host, whatever the names are. `exec`: what a person types to run something beside the server. */
-export function psqlCommand(exec: string, database: string, statements: readonly string[], options?: string): string {
+/** The command that shows the log of one of a stack's containers. */
+export const logsCommand = (stack: string, container: string): string => `${run("logs")} --stack ${stack} ${container}`;
+
+/** The command that opens psql as superuser on the current primary, or on `node`. psql's own options may follow. */
+export const superuserPsql = (stack: string, node?: string): string =>
+  `${run("psql")} --stack ${stack} --superuser${node === undefined ? "" : ` --node ${node}`} --`;
+
+/** A shell command that runs the statements, quoted whatever the names are. `psql`: as `superuserPsql` returns it. */
+export function psqlCommand(psql: string, database: string, statements: readonly string[], options?: string): string {
   const plain = /^\w+$/.test(database);
   const name = plain ? database : `'${database.replaceAll(/[\\']/g, "\\$&")}'`;
   const target = plain && options === undefined ? name : `dbname=${name}${options ?? ""}`;
-  return [exec, "psql -d", word(target), ...statements.map((each) => `-c ${word(each)}`)].join(" ");
+  return [psql, "-d", word(target), ...statements.map((each) => `-c ${word(each)}`)].join(" ");
 }
 
 const word = (text: string) => (/^[\w-]+$/.test(text) ? text : quoted(text));

@@ -1,5 +1,6 @@
 import type { Listener } from "../entrance/haproxy.ts";
 import { hostOf, type Service } from "./addresses.ts";
+import { superuserPsql } from "./command.ts";
 import { formerVersion, versionOf } from "./postgres/versions.ts";
 import type { ClusterSpec, HostSpec, ResourcesSpec } from "./spec.ts";
 
@@ -134,7 +135,16 @@ export const containerNameOf = (
 /** The slot of a node, as Patroni names it. */
 export const slotOf = (node: string) => node.replaceAll("-", "_");
 
-/** What a person types to reach one of the containers: `docker exec quorum-pg-1`. */
+/**
+ * The psql command for a remedy that must run on `primary`. Where that node is the primary that clients reach, the command does not
+ * name it, and so still works after a failover. A subscriber, or a node of an upgrade's other version, is named.
+ */
+export function psqlOnPrimary(plan: Entrance & Pick<ClusterPlan, "scopes">, primary: string): string {
+  const scope = plan.scopes.find(({ nodes }) => nodes.includes(primary));
+  return superuserPsql(plan.stack, scope && isEntrance(plan, scope.name) ? undefined : primary);
+}
+
+/** A Docker command for one of the containers: `docker restart quorum-pg-1`. */
 export function docker(
   plan: Pick<ClusterPlan, "stack" | "containers" | "hosts">,
   command: string,

@@ -97,7 +97,7 @@ async function dropRole(client: Client, { plan, container, ask }: Leader, name: 
         `reassign owned by ${role} to ${pg.escapeIdentifier(owner === name ? plan.owner : owner)}`,
         `drop owned by ${role}`,
       ];
-      handOver.push(`\n  ${psqlCommand(container.typed("exec"), database, statements)}`);
+      handOver.push(`\n  ${psqlCommand(container.commands.psql, database, statements)}`);
     }
     throw new UserError(
       `Role ${name} can't be removed: ${detail ?? message}\nTo hand over what it owns, and take its rights:${handOver.join("")}`,

@@ -1,6 +1,6 @@
 import pg, { type Client } from "pg";
 import { psqlCommand } from "../core/command.ts";
-import { docker } from "../core/plan.ts";
+import { psqlOnPrimary } from "../core/plan.ts";
 import { UserError } from "../core/userError.ts";
 import type { Evidence } from "../health/evidence.ts";
 import { type Finding, note } from "../health/finding.ts";
@@ -63,6 +63,6 @@ export interface Outdated {
 export const examineExtensions = ({ plan, extensions = [] }: Pick<Evidence, "plan" | "extensions">): Finding[] =>
   judgeRows("extensions", plan, extensions, ({ name, has, newest }, database, node) => {
     const update = `alter extension ${pg.escapeIdentifier(name)} update`;
-    const remedy = psqlCommand(docker(plan, "exec", node), database, [update]);
+    const remedy = psqlCommand(psqlOnPrimary(plan, node), database, [update]);
     return [note("extensions", `${database} has ${name} ${has}, and the image ${newest}`, remedy, node)];
   });

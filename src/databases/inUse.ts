@@ -29,7 +29,7 @@ export async function whyInUse(former: Declared, spec: ClusterSpec, connections:
       const drop = `drop extension ${going.map(pg.escapeIdentifier).join(", ")}`;
       const what = `${database} needs ${going.join(", ")}`;
       if (!going.every((name) => isRemoved(spec.databases, database, name))) {
-        return `${what}. Declare it there, or first: ${psqlCommand(container.typed("exec"), database, [drop])}`;
+        return `${what}. Declare it there, or first: ${psqlCommand(container.commands.psql, database, [drop])}`;
       }
       const users = await ask((client) => dependents(client, drop));
       if (users) return `${what}. Keep it declared, or first drop what depends on it:\n${users}`;

@@ -1,5 +1,5 @@
-import { psqlCommand } from "../core/command.ts";
-import { docker, type ScopePlan } from "../core/plan.ts";
+import { logsCommand, psqlCommand } from "../core/command.ts";
+import { psqlOnPrimary, type ScopePlan } from "../core/plan.ts";
 import { connectionsTaken, type Evidence, type NoAnswer, noAnswer, writableNodes } from "../health/evidence.ts";
 import { type Finding, fail, pass } from "../health/finding.ts";
 import type { Live } from "../health/live.ts";
@@ -46,17 +46,17 @@ function examineDatabases(evidence: Evidence, scope: ScopePlan): Finding[] {
   const found = evidence.databases?.[scope.name];
   // A server without any connection left is a finding of its own.
   if (primary === undefined || found === undefined || connectionsTaken(evidence, scope, primary)) return [];
-  const exec = docker(evidence.plan, "exec", primary);
+  const psql = psqlOnPrimary(evidence.plan, primary);
   if ("noAnswer" in found)
-    return [fail("databases", found.noAnswer, docker(evidence.plan, "logs --tail 50", primary), primary)];
+    return [fail("databases", found.noAnswer, logsCommand(evidence.plan.stack, primary), primary)];
   return found.flatMap((database) => {
     const { name, outdated, collations } = database;
-    const losses = scope.nodes.length > 1 ? lossesIn(database, exec) : [];
+    const losses = scope.nodes.length > 1 ? lossesIn(database, psql) : [];
     const sorted = collations.map((collation) => {
       const what = `indexes of ${name} are sorted as another version of the collation ${collation.name} did, so queries may miss rows: ${collation.indexes.join(", ")}`;
       const reindex = collation.indexes.map((index) => `reindex index concurrently ${index}`);
       const refresh = `alter collation ${collation.name} refresh version`;
-      return fail("collation", what, psqlCommand(exec, name, [...reindex, refresh]), primary);
+      return fail("collation", what, psqlCommand(psql, name, [...reindex, refresh]), primary);
     });
     if (outdated) {
       const quoted = `"${name.replaceAll('"', '""')}"`;
@@ -65,18 +65,18 @@ function examineDatabases(evidence: Evidence, scope: ScopePlan): Finding[] {
         `alter database ${quoted} refresh collation version`,
       ];
       const what = `indexes of ${name} are sorted as another version of its collation did, so queries may miss rows`;
-      sorted.push(fail("collation", what, psqlCommand(exec, name, statements), primary));
+      sorted.push(fail("collation", what, psqlCommand(psql, name, statements), primary));
     }
     return [
       ...sorted,
-      ...examineOwners(database, exec, primary),
+      ...examineOwners(database, psql, primary),
       ...losses.map(({ what, keep }) => ({ ...pass("switchover", what, primary), remedy: `to keep them: ${keep}` })),
     ];
   });
 }
 
 /** Somebody may want it so; but who restored a dump as superuser learns it only when he migrates. */
-function examineOwners({ name, owner, foreign }: Database, exec: string, primary: string): Finding[] {
+function examineOwners({ name, owner, foreign }: Database, psql: string, primary: string): Finding[] {
   if (foreign.length === 0) return [];
   const some = foreign.slice(0, 5).map((table) => `${table.name} (${table.owner})`);
   const more = foreign.length > 5 ? `, and ${foreign.length - 5} more` : "";
@@ -84,5 +84,5 @@ function examineOwners({ name, owner, foreign }: Database, exec: string, primary
   const schemas = new Set(foreign.flatMap(({ closedSchema }) => (closedSchema ? [`schema ${closedSchema}`] : [])));
   const things = [...schemas, ...foreign.map((table) => `table ${table.name}`)];
   const statements = things.map((thing) => `alter ${thing} owner to ${owner}`);
-  return [{ ...pass("owners", what, primary), remedy: `if that is not meant: ${psqlCommand(exec, name, statements)}` }];
+  return [{ ...pass("owners", what, primary), remedy: `if that is not meant: ${psqlCommand(psql, name, statements)}` }];
 }

@@ -1,6 +1,6 @@
 import type { Changes, Cost } from "../core/changes/change.ts";
 import { psqlCommand } from "../core/command.ts";
-import { type ClusterPlan, docker } from "../core/plan.ts";
+import { type ClusterPlan, psqlOnPrimary } from "../core/plan.ts";
 import { writableNodes } from "../health/evidence.ts";
 import { type Finding, note } from "../health/finding.ts";
 import type { Live } from "../health/live.ts";
@@ -17,7 +17,7 @@ export const unfinished: Live = {
       const [primary] = writableNodes(evidence, scope);
       const found = evidence.databases?.[scope.name];
       if (primary === undefined || found === undefined || "noAnswer" in found) return [];
-      return found.flatMap((database) => examineIndexes(database, docker(evidence.plan, "exec", primary), primary));
+      return found.flatMap((database) => examineIndexes(database, psqlOnPrimary(evidence.plan, primary), primary));
     }),
 };
 
@@ -47,7 +47,7 @@ async function cutOffWork(whole: ClusterPlan, changes: Changes): Promise<string[
 /** A migration that is run again skips them (`if not exists`), and says that it is done. */
 export function examineIndexes(
   { name, invalid = [] }: Pick<Database, "name" | "invalid">,
-  exec: string,
+  psql: string,
   primary: string,
 ): Finding[] {
   if (invalid.length === 0) return [];
@@ -56,5 +56,5 @@ export function examineIndexes(
   const statements = invalid.map(
     (index) => `${/_cc(new|old)\d*"?$/.test(index) ? "drop" : "reindex"} index concurrently ${index}`,
   );
-  return [note("indexes", what, psqlCommand(exec, name, statements), primary)];
+  return [note("indexes", what, psqlCommand(psql, name, statements), primary)];
 }

@@ -3,7 +3,7 @@ import { rootCertificates, type TLSSocket } from "node:tls";
 import pg from "pg";
 import { clientHost } from "../core/addresses.ts";
 import { isLocal } from "../core/changes/guarantees.ts";
-import { run, runUp } from "../core/command.ts";
+import { logsCommand, run, runUp } from "../core/command.ts";
 import { type ClusterPlan, docker, entranceScope, loginsOf, withRole } from "../core/plan.ts";
 import { limits } from "../health/alerts.ts";
 import { type Evidence, type NoAnswer, noAnswer, reloadOf } from "../health/evidence.ts";
@@ -268,7 +268,7 @@ function judgeLogin({ who, host, port, wanted, found }: Attempt, evidence: Evide
     if (found.isAtLimit && plan.roles.some(({ name, connectionLimit }) => name === who && connectionLimit)) {
       return note("clients", `${who} has all connections that it may have`, "if it needs more: its `connectionLimit`");
     }
-    const seeOthers = `see what else was found; which nodes the proxy reaches: ${docker(plan, "logs --tail 50", proxy)}`;
+    const seeOthers = `see what else was found; which nodes the proxy reaches: ${logsCommand(plan.stack, proxy)}`;
     return fail("clients", `${who} can't log in at ${address}: ${found.noAnswer}`, found.remedy ?? seeOthers);
   }
   if (found.standby === (wanted === "standby")) {

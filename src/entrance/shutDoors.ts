@@ -1,4 +1,5 @@
-import { docker, withRole } from "../core/plan.ts";
+import { logsCommand } from "../core/command.ts";
+import { withRole } from "../core/plan.ts";
 import type { Evidence } from "../health/evidence.ts";
 import { type Finding, fail } from "../health/finding.ts";
 import type { Door } from "./clients.ts";
@@ -17,7 +18,7 @@ export function shutDoors(
     const door = doors[index]!;
     const name = withRole(plan, role).find((each) => each.host === host)?.name;
     if (!("noAnswer" in door) || !name || containers[name]?.state !== "running") return [];
-    const remedy = `a firewall may be between the hosts; what it reaches: ${docker(plan, "logs --tail 50", name)}`;
+    const remedy = `a firewall may be between the hosts; what it reaches: ${logsCommand(plan.stack, name)}`;
     return [fail("clients", `no client gets in at ${address}:${port}: ${door.noAnswer}`, remedy, name)];
   });
 }

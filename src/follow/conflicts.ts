@@ -76,7 +76,7 @@ function isWorkers({ ERROR, WARNING = "", CONTEXT = "", STATEMENT }: Record<stri
 
 /** A command that runs as printed, whatever names it contains. */
 export const psql = (container: Container, { database }: ClusterPlan, sql: string): string =>
-  psqlCommand(container.typed("exec"), database, [sql]);
+  psqlCommand(container.commands.psql, database, [sql]);
 
 /** Removes rows with no more rights than their table's owner has (setup.sql). `rows`: a table, and perhaps a condition. */
 export const deleteFrom = (rows: string): string => `select postgres_cluster.delete_from(${pg.escapeLiteral(rows)})`;
@@ -91,7 +91,7 @@ export function remedyFor(
   container: Container,
   conflict: Conflict | undefined,
 ): string {
-  const log = container.typed("logs --tail 50");
+  const log = container.commands.logs;
   if (conflict === undefined) return `its log may say why: ${log}`;
   const { message, table, detail = "" } = conflict;
   if (noWorker.test(message))

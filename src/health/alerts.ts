@@ -1,4 +1,4 @@
-import { run } from "../core/command.ts";
+import { logsCommand, run } from "../core/command.ts";
 
 const minute = 60;
 const day = 86_400;
@@ -22,7 +22,7 @@ export interface Alert {
   /** How long that has to last for Prometheus, in seconds; `status` sees the moment. */
   readonly lasts?: number;
   readonly unit: Unit | undefined;
-  /** Each `{name}` stands for a label, the `{value}`, or what reaches that container: `{exec} psql`, `{log}`. */
+  /** Each `{name}` stands for a label, the `{value}`, or what reaches that container: `{psql}`, `{log}`. */
   readonly says: string;
   readonly remedy: string;
 }
@@ -55,7 +55,7 @@ const ours = "postgres_cluster_";
 const answers = (role: string) => `up{job="postgres-cluster", role="${role}"}`;
 const status = `what is wrong, and what to do: ${run("status")} --stack {cluster}`;
 /** A session, by its pid. */
-const end = '`{exec} psql -c "select pg_terminate_backend({pid})"` ends it';
+const end = '`{psql} -c "select pg_terminate_backend({pid})"` ends it';
 
 /** A sequence. */
 const widen = "make it and the columns that it fills `bigint`, and raise its `maxvalue` if it has one of its own";
@@ -156,7 +156,7 @@ const warnings: Rules = {
     above: 0.75,
     says: "{value} of `max_wal_senders` are in use, and {user} has several that read from no lasting slot; at 100 %, no standby can connect",
     remedy:
-      'stop that consumer, if it connects again and again; `{exec} psql -c "select pg_terminate_backend(pid) from pg_stat_replication where usesysid = {oid}"` ends its connections. If it needs them, raise `max_wal_senders` in `parameters`',
+      'stop that consumer, if it connects again and again; `{psql} -c "select pg_terminate_backend(pid) from pg_stat_replication where usesysid = {oid}"` ends its connections. If it needs them, raise `max_wal_senders` in `parameters`',
   },
   PostgresSubscriptionStands: {
     check: "subscription",
@@ -177,7 +177,7 @@ const warnings: Rules = {
     measure: "database_closed",
     above: 0,
     says: "the database {database} {how}",
-    remedy: '`{exec} psql -c "{statement}"` opens it for new sessions',
+    remedy: '`{psql} -c "{statement}"` opens it for new sessions',
   },
   PostgresPoolWaits: {
     check: "queue",
@@ -212,7 +212,7 @@ const warnings: Rules = {
     measure: "backup_late_seconds",
     above: 2 * 3600,
     says: "a backup of {stanza} has been due for {value}",
-    remedy: "`docker logs` of the backup container says what it waits for",
+    remedy: `the backup container's log says what it waits for: ${logsCommand("{cluster}", "backup")}`,
   },
   PostgresBackupUnproven: {
     check: "backup",

@@ -1,4 +1,4 @@
-import { run, runUp } from "../core/command.ts";
+import { logsCommand, run, runUp } from "../core/command.ts";
 import { paths } from "../core/paths.ts";
 import { type ClusterPlan, docker, planOf } from "../core/plan.ts";
 import { stackConfigPath } from "../core/spec.ts";
@@ -34,7 +34,7 @@ export function examineContainers({ plan, containers, servers }: Evidence): Find
   return known.map(([name, { state, renamed, error, exitCode, address, aliases }]) => {
     const planned = planOf(plan, name);
     const lost = planned.aliases.find((alias) => aliases?.includes(alias) === false);
-    const log = `its log says why: ${docker(plan, "logs --tail 50", name)}`;
+    const log = `its log says why: ${logsCommand(plan.stack, name)}`;
     const found = (what: string, remedy: string) => fail("container", what, remedy, name);
     if (renamed) return found(`its container is called ${renamed}`, docker(plan, `rename ${renamed}`, name));
     if (state === "absent") return found("its container is gone", runUp(plan));
@@ -60,7 +60,7 @@ export function examineContainers({ plan, containers, servers }: Evidence): Find
       // One that stands still writes no log, and ends only by force.
       const awake = `if it stays so: \`${docker(plan, "restart -t 10", name)}\`. Until then, ${log}`;
       if (server.noAnswer.includes("timeout expired")) return found(server.noAnswer, awake);
-      const anew = `its log says why: \`${docker(plan, "logs --tail 50", name)}\`. If its data is damaged, clone it anew: ${cloneAnew(plan, name)}`;
+      const anew = `its log says why: \`${logsCommand(plan.stack, name)}\`. If its data is damaged, clone it anew: ${cloneAnew(plan, name)}`;
       // A container keeps the mount that has failed, and a clone would go there, too.
       const disk = server.noAnswer.includes("Input/output error")
         ? `its disk gives errors: \`${docker(plan, "stop", name)}\`, mend or mount the disk again, then ${runUp(plan)}. If it still does not start, `

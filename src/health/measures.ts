@@ -1,5 +1,6 @@
+import { logsCommand, superuserPsql } from "../core/command.ts";
 import { paths } from "../core/paths.ts";
-import { type ClusterPlan, docker } from "../core/plan.ts";
+import type { ClusterPlan } from "../core/plan.ts";
 import { formatBytes, formatSpan } from "../core/units.ts";
 import { containerOf } from "../place/cluster.ts";
 import { unlessEnded } from "../place/container.ts";
@@ -77,7 +78,7 @@ export function examineUntold({ plan, measures, servers }: Pick<Evidence, "plan"
   const untold = plan.nodes.filter(({ name }) => measures && !measures[name] && serverOf({ servers }, name));
   const what = "not known how its disk, locks, transactions and transaction IDs are: no answer in time";
   return untold.map(({ name }) =>
-    note("unknown", what, `look again; if it stays so: ${docker(plan, "logs --tail 50", name)}`, name),
+    note("unknown", what, `look again; if it stays so: ${logsCommand(plan.stack, name)}`, name),
   );
 }
 
@@ -96,8 +97,8 @@ function judge(plan: Evidence["plan"], { node, alert, measure }: Exceeded): Find
     ...measure.labels,
     instance: node,
     cluster: plan.stack,
-    exec: docker(plan, "exec", node),
-    log: docker(plan, "logs --tail 50", node),
+    psql: superuserPsql(plan.stack, node),
+    log: logsCommand(plan.stack, node),
     value: inUnit(measure.value, alert.unit),
   };
   const filled = (text: string) => text.replaceAll(/\{(\w+)\}/g, (_, name) => values[name] ?? "?");

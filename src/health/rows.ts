@@ -1,4 +1,5 @@
-import { type ClusterPlan, docker, entranceScope } from "../core/plan.ts";
+import { logsCommand } from "../core/command.ts";
+import { type ClusterPlan, entranceScope } from "../core/plan.ts";
 import { UserError } from "../core/userError.ts";
 import { containerOf } from "../place/cluster.ts";
 import { Shell } from "../place/shell.ts";
@@ -42,6 +43,6 @@ export const judgeRows = <Row>(
 ): Finding[] =>
   found.flatMap(({ node, database, rows }) =>
     "noAnswer" in rows
-      ? [note(check, `not known of ${database}: ${rows.noAnswer}`, docker(plan, "logs --tail 50", node), node)]
+      ? [note(check, `not known of ${database}: ${rows.noAnswer}`, logsCommand(plan.stack, node), node)]
       : rows.flatMap((row) => judge(row, database, node)),
   );

@@ -213,6 +213,6 @@ function sayDifferences(all: readonly Difference[], target: Target): string[] {
 function commandFor({ container, database }: Target, what: string, statements: readonly string[]): string[] {
   if (statements.length === 0) return [];
   return [
-    `${what} is not here. To have it as in the source:\n  ${psqlCommand(container.typed("exec"), database, statements)}`,
+    `${what} is not here. To have it as in the source:\n  ${psqlCommand(container.commands.psql, database, statements)}`,
   ];
 }

@@ -154,7 +154,7 @@ async function refuseChangedSchema(tools: Toolbox, { container, database }: Targ
   throw new UserError(`The schema of the source has changed since the copy, and PostgreSQL does not replicate that. Nothing was changed.
 ${faults.map((fault) => `- ${fault}`).join("\n")}
 A column can be added here, too, and then run this again:
-  ${psqlCommand(container.typed("exec -e PGOPTIONS='-c default_transaction_read_only=off'"), database, ["alter table … add …"])}
+  ${psqlCommand(container.commands.psql, database, ["alter table … add …"], " options=-cdefault_transaction_read_only=off")}
 Otherwise begin anew: --abandon, and then --from … --follow.`);
 }
 

@@ -226,6 +226,6 @@ function adviseWrappers(faults: readonly Fault[], { database, owner, container }
   if (statements.length === 0) return [];
   return [
     `Whoever may use a foreign-data wrapper can have the cluster's servers connect to others. To let ${owner} do that, and then import again:`,
-    `  ${psqlCommand(container.typed("exec"), database, statements)}`,
+    `  ${psqlCommand(container.commands.psql, database, statements)}`,
   ];
 }

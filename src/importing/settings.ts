@@ -134,5 +134,5 @@ export async function saySorting(tools: Toolbox, target: Target): Promise<string
   const name = `${database}_sorted`;
   const statement = `create database "${name}" owner "${owner}" template template0 locale_provider icu icu_locale '${language}'`;
   return `${way} To have it as before, make a database for that, and import with --into ${name}:
-  ${psqlCommand(container.typed("exec"), "postgres", [statement])}`;
+  ${psqlCommand(container.commands.psql, "postgres", [statement])}`;
 }

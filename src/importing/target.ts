@@ -88,7 +88,7 @@ export async function refuseFull(target: Target): Promise<void> {
   ];
   throw new UserError(`Database ${database} of ${plan.stack} is not empty: it has ${names}. Nothing was changed.
 What is there is never overwritten. To import into a database of its own, add: --into NAME
-If nobody needs what is there: ${psqlCommand(target.container.typed("exec"), database, removals)}`);
+If nobody needs what is there: ${psqlCommand(target.container.commands.psql, database, removals)}`);
 }
 
 /** Whether an import into this database was begun, and has not come to its end. */

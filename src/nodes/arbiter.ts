@@ -1,5 +1,5 @@
 import { hostAndPort, isSpread, reach } from "../core/addresses.ts";
-import { runUp } from "../core/command.ts";
+import { logsCommand, runUp } from "../core/command.ts";
 import { paths } from "../core/paths.ts";
 import { type ClusterPlan, type ContainerPlan, docker, planOf, withRole } from "../core/plan.ts";
 import { type Evidence, type NoAnswer, noAnswer } from "../health/evidence.ts";
@@ -96,7 +96,7 @@ export function examineArbiter({ plan, arbiter, containers }: Evidence): Finding
 /** One of several that fails costs nothing yet, but it is the one that the cluster could do without. */
 function examineEtcd(plan: ClusterPlan, { etcdFault, ownFaults = {} }: Arbiter): Finding[] {
   const remedy = (fault: string, name: string) =>
-    fault.includes("certificate") ? runUp(plan) : docker(plan, "logs --tail 50", name);
+    fault.includes("certificate") ? runUp(plan) : logsCommand(plan.stack, name);
   if (etcdFault) {
     const name = Object.keys(ownFaults)[0] ?? withRole(plan, "arbiter")[0]!.name;
     return [fail("arbiter", `etcd is not healthy: ${etcdFault}`, remedy(etcdFault, name))];

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { run, runUp } from "../core/command.ts";
+import { logsCommand, run, runUp, superuserPsql } from "../core/command.ts";
 import { docker, type ScopePlan, slotOf } from "../core/plan.ts";
 import { keepSettings } from "../core/settings.ts";
 import { examineRoom } from "../health/disks.ts";
@@ -35,7 +35,7 @@ function examineLeader(evidence: Evidence, scope: ScopePlan): Finding[] {
   const { plan, patroni, containers } = evidence;
   const view = patroni[scope.name]!;
   const writable = writableNodes(evidence, scope);
-  const log = docker(plan, "logs --tail 50", scope.nodes[0]!);
+  const log = logsCommand(plan.stack, scope.nodes[0]!);
   const findings: Finding[] = [];
   const unreachable = unreachableNodes(evidence, scope);
   // Unless another node knows better, each of them may lead.
@@ -66,7 +66,7 @@ function examineLeader(evidence: Evidence, scope: ScopePlan): Finding[] {
     const what = server
       ? describePendingPromotion(server)
       : "holds the leader lock, but PostgreSQL does not answer there";
-    const remedy = `${server ? "writes resume when replay has finished; if it does not advance, see the log: " : ""}${docker(plan, "logs --tail 50", leader)}`;
+    const remedy = `${server ? "writes resume when replay has finished; if it does not advance, see the log: " : ""}${logsCommand(plan.stack, leader)}`;
     findings.push(fail("leader", what, remedy, leader));
   } else if (writable.length === 0) {
     const away = scope.nodes.filter((node) => containers[node]?.state !== "running");
@@ -100,7 +100,7 @@ function examineStandbys(evidence: Evidence, scope: ScopePlan, { name: primary, 
   return scope.nodes.flatMap((node) => {
     const standby = serverOf(evidence, node);
     if (node === primary || standby === undefined || !standby.standby) return [];
-    const found = (what: string, remedy = `its log says why: ${docker(plan, "logs --tail 50", node)}`) => [
+    const found = (what: string, remedy = `its log says why: ${logsCommand(plan.stack, node)}`) => [
       fail("replication", what, remedy, node),
     ];
     const row = server.standbys.find(({ name }) => name === node);
@@ -112,7 +112,7 @@ function examineStandbys(evidence: Evidence, scope: ScopePlan, { name: primary, 
       return found(`is on timeline ${standby.timeline}, and ${primary} on ${server.timeline}`);
     }
     if (standby.replayPaused) {
-      const resume = `${docker(plan, "exec", node)} psql -c 'select pg_wal_replay_resume()'`;
+      const resume = `${superuserPsql(plan.stack, node)} -c 'select pg_wal_replay_resume()'`;
       return found("replay is paused", resume);
     }
     // It forgets a member that has been silent for 20 s.

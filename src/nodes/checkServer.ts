@@ -1,4 +1,4 @@
-import { runUp } from "../core/command.ts";
+import { runUp, superuserPsql } from "../core/command.ts";
 import { paths } from "../core/paths.ts";
 import { docker } from "../core/plan.ts";
 import { ago, formatBytes } from "../core/units.ts";
@@ -56,7 +56,7 @@ function examineParameters(evidence: Evidence, node: string, server: Server): Fi
   if (waiting.length > 0) found(`a restart is needed for ${waiting.join(", ")}`, up);
   if (server.errors.length > 0) found(server.errors.join("; "), up);
   if (server.altered.length > 0) {
-    const reset = `${docker(plan, "exec", node)} psql -c 'alter system reset all' -c 'select pg_reload_conf()'`;
+    const reset = `${superuserPsql(plan.stack, node)} -c 'alter system reset all' -c 'select pg_reload_conf()'`;
     found(`set by ALTER SYSTEM: ${server.altered.join(", ")}`, `declare them in \`parameters\`, then ${reset}`);
   }
   if (!server.loaded) found("the server has not read its configuration since it was changed", reload);

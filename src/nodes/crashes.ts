@@ -1,4 +1,4 @@
-import { docker } from "../core/plan.ts";
+import { logsCommand } from "../core/command.ts";
 import { formatNumber } from "../core/read/parameters.ts";
 import { stackConfigPath } from "../core/spec.ts";
 import { ago } from "../core/units.ts";
@@ -128,7 +128,7 @@ export function examineCrashes({ plan, at, crashes = {} }: Pick<Evidence, "plan"
         : `its server crashed${times} ${when}, and all clients lost their connections: ${why}`;
     const remedy = isForMemory(last)
       ? `raise \`resources.memory\` (${memory}) in ${stackConfigPath(plan.stack)}, or have that need less`
-      : `its log says more: ${docker(plan, "logs --since 1h", name)}`;
+      : `its log says more: ${logsCommand(plan.stack, name)} --since 1h`;
     return [(goesOn(ends, at) ? fail : note)("crashes", detail, remedy, name)];
   });
 }

@@ -81,18 +81,18 @@ interface Loss {
   readonly keep: string;
 }
 
-/** `exec`: what a person types to run something beside the server. */
-export function lossesIn({ name, unlogged, slots }: Database, exec: string): Loss[] {
+/** `psql`: the command that opens psql on that server. */
+export function lossesIn({ name, unlogged, slots }: Database, psql: string): Loss[] {
   const losses: Loss[] = [];
   if (unlogged.length > 0) {
     const what = `unlogged tables of ${name} are emptied as soon as the primary changes, or its container restarts: ${unlogged.join(", ")}`;
     const statements = unlogged.map((table) => `alter table ${table} set logged`);
-    losses.push({ what, keep: psqlCommand(exec, name, statements) });
+    losses.push({ what, keep: psqlCommand(psql, name, statements) });
   }
   if (slots.length > 0) {
     const what = `slots of ${name} are gone as soon as another node leads, and their readers miss changes: ${slots.join(", ")}`;
     const statements = slots.map((slot) => `ALTER_REPLICATION_SLOT ${slot} (FAILOVER true)`);
-    const keep = `while nobody reads from them, ${psqlCommand(exec, name, statements, " replication=database")}; for a new one: pg_create_logical_replication_slot(…, failover => true)`;
+    const keep = `while nobody reads from them, ${psqlCommand(psql, name, statements, " replication=database")}; for a new one: pg_create_logical_replication_slot(…, failover => true)`;
     losses.push({ what, keep });
   }
   return losses;
@@ -100,7 +100,7 @@ export function lossesIn({ name, unlogged, slots }: Database, exec: string): Los
 
 /** All that is lost if another node takes over from the one in this container, as lines for the user. */
 export async function lossesOf(container: Container): Promise<string[]> {
-  const losses = (await readDatabases(container)).flatMap((database) => lossesIn(database, container.typed("exec")));
+  const losses = (await readDatabases(container)).flatMap((database) => lossesIn(database, container.commands.psql));
   return losses.map(({ what, keep }) => `  ${what}\n    To keep them: ${keep}`);
 }
 
@@ -134,7 +134,7 @@ export async function leftBehind(
   ];
   return `database = ${database} (was ${former}): clients would be cut off from their data, and find an empty database.
 To rename the one that is there, which ends its sessions, and then run \`up\` again; clients need the new connection string:
-  ${psqlCommand(container.typed("exec"), "postgres", statements)}
+  ${psqlCommand(container.commands.psql, "postgres", statements)}
 To have both, each with a connection string of its own: ${projectName}:databases: [{ name: ${former} }]`;
 }
 

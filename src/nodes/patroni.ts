@@ -2,7 +2,7 @@ import type { Client } from "pg";
 import { paths } from "../core/paths.ts";
 import { type ClusterPlan, docker, type ScopePlan } from "../core/plan.ts";
 import { UserError } from "../core/userError.ts";
-import { containerOf } from "../place/cluster.ts";
+import { containerOf, type Located } from "../place/cluster.ts";
 import { type Container, unlessEnded } from "../place/container.ts";
 import { Shell } from "../place/shell.ts";
 import { type Connections, psqlSession } from "../place/sql.ts";
@@ -68,7 +68,7 @@ export class Patroni {
   readonly scope: ScopePlan;
   private readonly containers: ReadonlyMap<string, Container>;
 
-  constructor(plan: Pick<ClusterPlan, "stack" | "containers" | "hosts">, scope: ScopePlan) {
+  constructor(plan: Located, scope: ScopePlan) {
     this.scope = scope;
     this.containers = new Map(scope.nodes.map((name) => [name, containerOf(plan, name)]));
   }

@@ -1,5 +1,5 @@
 import pg from "pg";
-import { psqlCommand } from "../core/command.ts";
+import { psqlCommand, superuserPsql } from "../core/command.ts";
 import type { ClusterPlan } from "../core/plan.ts";
 import { containerOf, withinReach } from "../place/cluster.ts";
 import type { Connections } from "../place/sql.ts";
@@ -16,7 +16,9 @@ export async function whyUntried(whole: ClusterPlan, connections: Connections): 
     const { rows = [] } = (await connections.useIfUp(container, (client) => client.query(query))) ?? {};
     const resets = rows.map(({ name }) => `alter system reset ${pg.escapeIdentifier(name)}`);
     const statements = [...resets, "select pg_reload_conf()"];
-    return resets.length === 0 ? [] : [`  ${psqlCommand(container.typed("exec"), "postgres", statements)}`];
+    return resets.length === 0
+      ? []
+      : [`  ${psqlCommand(superuserPsql(plan.stack, node.name), "postgres", statements)}`];
   });
   const commands = (await Promise.all(found)).flat();
   if (commands.length === 0) return undefined;

@@ -1,12 +1,13 @@
 import type Docker from "dockerode";
 import { hostOf, isSpread } from "../core/addresses.ts";
+import { logsCommand } from "../core/command.ts";
 import { labels } from "../core/labels.ts";
-import { type ClusterPlan, containerNameOf } from "../core/plan.ts";
+import { type ClusterPlan, containerNameOf, psqlOnPrimary } from "../core/plan.ts";
 import { Container } from "./container.ts";
 import { engineAt } from "./engineAt.ts";
 
 /** What tells where a cluster's containers are. */
-type Located = Pick<ClusterPlan, "stack" | "containers" | "hosts">;
+export type Located = Pick<ClusterPlan, "stack" | "containers" | "hosts" | "scopes" | "postgres" | "logical">;
 
 /** The Engine of a host. */
 export const engineOf = ({ hosts }: Pick<Located, "hosts">, host: string | undefined): Docker =>
@@ -32,7 +33,8 @@ export async function withinReach(plan: ClusterPlan): Promise<ClusterPlan> {
 /** Hands out a cluster's containers: nothing else knows which Engine has what. */
 export function containerOf(plan: Located, name: string): Container {
   const host = plan.containers.find((each) => each.name === name)?.host;
-  return new Container(containerNameOf(plan, name), engineOf(plan, host), hostOf(plan.hosts, host));
+  const commands = { logs: logsCommand(plan.stack, name), psql: psqlOnPrimary(plan, name) };
+  return new Container(containerNameOf(plan, name), engineOf(plan, host), hostOf(plan.hosts, host), commands);
 }
 
 /** Those that are away, by name, and why. Without the only one, nothing can be done: whoever asks it, fails. */

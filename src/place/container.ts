@@ -25,6 +25,12 @@ export interface Streams {
   readonly errors: PassThrough;
 }
 
+export interface Session extends Streams {
+  /** Rejects with ContainerNotRunning if the container ends meanwhile. */
+  readonly exitCode: Promise<number>;
+  resize(columns: number, rows: number): Promise<unknown>;
+}
+
 /** A file to put into a container; with `link`, a symbolic link to that target. */
 export type FileEntry =
   | { readonly path: string; readonly text: string; readonly mode: number }
@@ -77,12 +83,15 @@ export class Container {
   readonly engine: Docker;
   /** Where there are several. */
   private readonly host: HostSpec | undefined;
+  /** For remedies: the commands that show its log, and that open psql as superuser on its server while that is a primary. */
+  readonly commands: { readonly logs: string; readonly psql: string };
 
-  constructor(name: string, engine: Docker = engineAt(), host?: HostSpec) {
+  constructor(name: string, engine: Docker = engineAt(), host?: HostSpec, commands?: Container["commands"]) {
     this.host = host;
     this.name = name;
     this.engine = engine;
     this.handle = engine.getContainer(name);
+    this.commands = commands ?? { logs: this.typed("logs --tail 50"), psql: `${this.typed("exec")} psql` };
   }
 
   /** What a person types to reach it: `docker exec quorum-pg-1`. */
@@ -151,15 +160,32 @@ export class Container {
     return this.split((await this.start(command, true)).stream);
   }
 
-  /** The same of the process that it is made for: before it starts, so that nothing is missed. */
+  /** Like `open`, for a person: with an environment and, if asked for, a terminal, which merges `errors` into `output`. */
+  async session(command: readonly string[], options: Pick<Docker.ExecCreateOptions, "Env" | "Tty">): Promise<Session> {
+    const { exec, stream } = await this.start(command, true, options);
+    const exitCode = this.endOf(exec, stream).then(async (code) => {
+      // The program itself may end with these codes.
+      if (!(await this.inspect())?.State.Running) this.refuseEnded(code, ["the session"], "");
+      return code;
+    });
+    // Docker refuses to resize the terminal of a program that has just ended.
+    const resize = (w: number, h: number) =>
+      exec
+        .resize({ w, h })
+        .catch(async (error) => ((await this.look(exec)).Running ? Promise.reject(error) : undefined));
+    return { ...this.split(stream, options.Tty), exitCode, resize };
+  }
+
+  /** The streams of the container's own process: before it starts, so that nothing is missed. */
   async attach(): Promise<Streams> {
     const all = { stream: true, stdin: true, stdout: true, stderr: true, hijack: true };
     return this.split((await this.handle.attach(all)) as Duplex);
   }
 
-  private split(input: Duplex): Streams {
+  private split(input: Duplex, isTerminal = false): Streams {
     const [output, errors] = [new PassThrough(), new PassThrough()];
-    this.engine.modem.demuxStream(input, output, errors);
+    if (isTerminal) input.pipe(output, { end: false });
+    else this.engine.modem.demuxStream(input, output, errors);
     const end = () => {
       output.end();
       errors.end();
@@ -213,7 +239,12 @@ export class Container {
     return this.logs({ since, timestamps: true, ...(lines && { tail: lines }) });
   }
 
-  private async logs(which: Docker.ContainerLogsOptions): Promise<string> {
+  /** Its log as it is written, until the container stops or `input` is destroyed. */
+  async followLog(which: Docker.ContainerLogsOptions): Promise<Streams> {
+    return this.split((await this.handle.logs({ stdout: true, stderr: true, ...which, follow: true })) as Duplex);
+  }
+
+  async logs(which: Docker.ContainerLogsOptions): Promise<string> {
     try {
       return textOf(await this.handle.logs({ stdout: true, stderr: true, ...which, follow: false }));
     } catch (error) {
@@ -230,7 +261,11 @@ export class Container {
     );
   }
 
-  private async start(command: readonly string[], stdin: boolean): Promise<{ exec: Docker.Exec; stream: Duplex }> {
+  private async start(
+    command: readonly string[],
+    stdin: boolean,
+    options: Docker.ExecCreateOptions = {},
+  ): Promise<{ exec: Docker.Exec; stream: Duplex }> {
     // The client never ends a request with stdin: after a refusal, its connection would keep this process alive.
     const refused = new AbortController();
     try {
@@ -239,8 +274,14 @@ export class Container {
         AttachStdin: stdin,
         AttachStdout: true,
         AttachStderr: true,
+        ...options,
       });
-      const stream = (await exec.start({ hijack: true, stdin, abortSignal: refused.signal })) as Duplex;
+      const stream = (await exec.start({
+        hijack: true,
+        stdin,
+        Tty: options.Tty ?? false,
+        abortSignal: refused.signal,
+      })) as Duplex;
       this.endWith(exec, stream);
       return { exec, stream };
     } catch (error) {
@@ -283,7 +324,7 @@ export class Container {
   }
 
   private get logHint(): string {
-    return `Its log: ${this.typed("logs --tail 50")}`;
+    return `Its log: ${this.commands.logs}`;
   }
 
   /** The Engine has several ways to say that a container is not running, depending on when it ended. */

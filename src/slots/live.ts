@@ -1,5 +1,5 @@
-import { run, runUp } from "../core/command.ts";
-import { docker, type ScopePlan, slotOf } from "../core/plan.ts";
+import { run, runUp, superuserPsql } from "../core/command.ts";
+import { psqlOnPrimary, type ScopePlan, slotOf } from "../core/plan.ts";
 import { formatBytes } from "../core/units.ts";
 import { limits } from "../health/alerts.ts";
 import { declaredSettings, type Evidence, serverOf, writableNodes } from "../health/evidence.ts";
@@ -77,8 +77,8 @@ function examineRoom(evidence: Evidence, scope: ScopePlan, primary: string, used
   return [note("slots", what, remedy, primary)];
 }
 
-const dropSlot = ({ plan }: Evidence, name: string, primary: string): string =>
-  `${docker(plan, "exec", primary)} psql -c "select pg_drop_replication_slot('${name}')"`;
+const dropSlot = ({ plan }: Evidence, name: string, node: string): string =>
+  `${superuserPsql(plan.stack, node)} -c "select pg_drop_replication_slot('${name}')"`;
 
 function beginAnew(evidence: Evidence, name: string, primary: string): string {
   if (name.startsWith(slotPrefix)) return runUp(evidence.plan);
@@ -96,7 +96,7 @@ function beginAnew(evidence: Evidence, name: string, primary: string): string {
 function haveItConfirm({ plan }: Evidence, name: string, primary: string): string {
   if (name.startsWith(slotPrefix)) return "its subscriber is too slow for what is written; raise the limit";
   const database = plan.slots.find((slot) => slot.name === name)?.database ?? plan.database;
-  const message = `${docker(plan, "exec", primary)} psql -d ${database} -c "select pg_logical_emit_message(true, 'heartbeat', '')"`;
+  const message = `${psqlOnPrimary(plan, primary)} -d ${database} -c "select pg_logical_emit_message(true, 'heartbeat', '')"`;
   return `its reader is connected, and has confirmed nothing for long. If that is because nothing changes that it reads, a few changes, minutes apart, let it go on. For Debezium: \`for _ in 1 2 3; do ${message}; sleep 120; done\`. With a heartbeat it does so by itself (docs/applications.md)`;
 }
 

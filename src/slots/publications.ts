@@ -1,5 +1,5 @@
 import { psqlCommand, run } from "../core/command.ts";
-import { type ClusterPlan, docker } from "../core/plan.ts";
+import { type ClusterPlan, psqlOnPrimary } from "../core/plan.ts";
 import type { Evidence } from "../health/evidence.ts";
 import { type Finding, fail, note } from "../health/finding.ts";
 import { judgeRows } from "../health/rows.ts";
@@ -37,7 +37,7 @@ export const publishing = ({ slots }: Pick<ClusterPlan, "slots">): readonly Slot
 export const examinePublications = ({ plan, publications = [] }: Pick<Evidence, "plan" | "publications">): Finding[] =>
   judgeRows("publication", plan, publications, ({ hasPublication, hasTables, keyless }, database, node) => {
     const slots = publishing(plan).flatMap((slot) => (slot.database === database ? [slot.name] : []));
-    const psql = (statements: readonly string[]) => psqlCommand(docker(plan, "exec", node), database, statements);
+    const psql = (statements: readonly string[]) => psqlCommand(psqlOnPrimary(plan, node), database, statements);
     const nothing = `so whoever reads from slot ${slots.join(", ")} gets no changes`;
     if (!hasPublication) {
       const drop = psql(

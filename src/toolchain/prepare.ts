@@ -30,6 +30,8 @@ export interface Needs {
   readonly stack?: string;
   /** The stack whose cluster is asked, where Pulumi is not needed. Like `stack`, refused if it is on another Engine. */
   readonly cluster?: string;
+  /** Leaves out the line that names the versions in use. */
+  readonly quiet?: boolean;
 }
 
 /**
@@ -83,7 +85,8 @@ export async function prepare(
     const { ensureBaseImage } = await import("./baseImage.ts");
     await ensureBaseImage(progress);
   }
-  if (said.length > 0) progress.note(`${said.join(" · ")} · ready in ${duration(performance.now() - start)}`);
+  if (said.length > 0 && !needs.quiet)
+    progress.note(`${said.join(" · ")} · ready in ${duration(performance.now() - start)}`);
   return prepared;
 }
 

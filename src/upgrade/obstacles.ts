@@ -44,12 +44,12 @@ const inDatabases: readonly { readonly why: string; readonly query: string }[] =
 
 /** What keeps these nodes from being followed, each with what to do. */
 export async function obstaclesOf(side: Side): Promise<readonly string[]> {
-  const exec = side.container.typed("exec");
+  const psql = side.container.commands.psql;
   const databases = await side.databases();
   const look = async (database: string, why: string, query: string) => {
     const found = await side.rows<{ name: string; remedy?: string | null }>(query, database);
     const remedies = found.flatMap(({ remedy }) => remedy ?? []);
-    const command = remedies.length > 0 ? `\n    ${psqlCommand(exec, database, remedies)}` : "";
+    const command = remedies.length > 0 ? `\n    ${psqlCommand(psql, database, remedies)}` : "";
     return found.length === 0 ? [] : [`${database}: ${why}: ${found.map(({ name }) => name).join(", ")}${command}`];
   };
   const obstacles = [

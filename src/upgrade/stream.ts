@@ -72,7 +72,7 @@ export class Stuck extends UserError {
 
 async function whyStuck({ container }: Server): Promise<Stuck> {
   const last = conflictsIn(await container.logTail(200)).at(-1);
-  if (!last) return new Stuck(`it stands still; its log may say why: ${container.typed("logs --tail 50")}`);
+  if (!last) return new Stuck(`it stands still; its log may say why: ${container.commands.logs}`);
   const lacksKey = last.message.startsWith("could not identify an equality operator");
   const advice = lacksKey ? `. That happens at each update or delete in ${last.table}, until it has a primary key` : "";
   return new Stuck(`it stands still: ${wordsOf(last)}${advice}`);
@@ -98,7 +98,7 @@ export async function catchUp({ from, to, database }: Link, update: (detail: str
   };
   const onTimeout = () =>
     new UserError(
-      `${database}: ${to.node} has applied nothing for half an hour. Its log may say why: ${to.container.typed("logs --tail 50")}`,
+      `${database}: ${to.node} has applied nothing for half an hour. Its log may say why: ${to.container.commands.logs}`,
     );
   await until(look, { timeout: longestChange, interval: 20, progress: () => best.left, onTimeout });
 }

@@ -1,5 +1,3 @@
-import { execFile } from "node:child_process";
-import { promisify } from "node:util";
 import pg from "pg";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { freePorts, startCluster, type TestCluster } from "../integration/support/cluster.ts";
@@ -30,8 +28,8 @@ afterAll(() => cluster?.[Symbol.asyncDispose]());
 const told = async (name: string) =>
   (await cluster.verify()).findings.filter(({ check, remedy }) => check === name && remedy);
 
-/** Runs the command of Docker's in a remedy. */
-const follow = (remedy = "") => promisify(execFile)("bash", ["-c", /docker exec [^;]*/.exec(remedy)![0]]);
+/** Runs the psql command in a remedy. */
+const follow = (remedy = "") => cluster.paste(/npm run psql [^;]*/.exec(remedy)![0]);
 
 test("the owner can use the declared extensions", async () => {
   await query(app, "select cron.schedule('nightly', '0 3 * * *', 'call run_maintenance_proc()')");

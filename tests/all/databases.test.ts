@@ -1,5 +1,3 @@
-import { execFile } from "node:child_process";
-import { promisify } from "node:util";
 import { expect, test } from "vitest";
 import { until } from "../../src/place/until.ts";
 import { startCluster, type TestCluster } from "../integration/support/cluster.ts";
@@ -89,8 +87,8 @@ test("declared databases, extensions and roles are there, and go only when that 
   cluster.configure({ databases: undefined, roles: [{ name: "analyst", remove: true }] });
   const { exitCode, stderr, stdout: said } = await cluster.try("up", "--yes");
   expect(exitCode).not.toBe(0);
-  const [, command] = /(docker exec \S+ psql -d app .*)/.exec(stderr + said)!;
-  await promisify(execFile)("bash", ["-c", command!]);
+  const [, command] = /(npm run psql .*? -d app .*)/.exec(stderr + said)!;
+  await cluster.paste(command!);
   await cluster.up();
   expect(await cluster.sql("pg-1", roles)).toEqual([]);
   expect(await cluster.sql("pg-1", "select tableowner from pg_tables where tablename = 'notes'", "app")).toEqual([
@@ -105,8 +103,8 @@ test("a database goes though it is a template, and its owner's copies are handed
   await query(shop!, "create database shop_test template shop");
   cluster.configure({ databases: [{ name: "shop", remove: true }] });
   const { stdout, stderr } = await cluster.try("up", "--yes");
-  const [, command] = /(docker exec \S+ psql -d shop_test .*)/.exec(stderr + stdout)!;
-  await promisify(execFile)("bash", ["-c", command!]);
+  const [, command] = /(npm run psql .*? -d shop_test .*)/.exec(stderr + stdout)!;
+  await cluster.paste(command!);
   await cluster.up();
   const left = "select datname as name, datdba::regrole as owner from pg_database where datname like 'shop%'";
   expect(await cluster.sql("pg-1", left)).toEqual([{ name: "shop_test", owner: "app" }]);
@@ -137,7 +135,7 @@ test("what an owner does to his database takes no rights from the cluster's tool
     await query(app.replace("/app?", "/postgres?"), closing);
     const { stdout } = await cluster.try("status");
     expect(stdout, closing).toMatch(/degraded.*the database app (is read-only|lets nobody in)/s);
-    await promisify(execFile)("bash", ["-c", /`(docker exec .*)` opens it/.exec(stdout)![1]!]);
+    await cluster.paste(/`(npm run psql .*)` opens it/.exec(stdout)![1]!);
     await query(app, "insert into items values ('[1,2]')");
   }
   await cluster.run("status");
@@ -159,7 +157,7 @@ test("an extension with a package and a library goes only when no database needs
   expect(await refusal()).toMatch(/app needs timescaledb.*view (public\.)?buckets depends on/s);
   await query(app, "drop view buckets");
   const [, command] = /metrics needs timescaledb.*first: (.*)/.exec(await refusal())!;
-  await promisify(execFile)("bash", ["-c", command!]);
+  await cluster.paste(command!);
   await cluster.up();
   cluster.configure({ databases: undefined });
   await cluster.up();

@@ -95,8 +95,8 @@ test("what a database has besides its rows comes over, or is named", async () =>
   await former.container.run(["psql", "-XqU", "shop", "-v", "ON_ERROR_STOP=1", "-o", "/dev/null"], `${everything}`);
   const from = ["--from", former.address.replace(/shop$/, "estate"), "--into", "estate"];
   const refused = await cluster.try("import", ...from);
-  const [allow] = /docker exec .*grant usage on foreign data wrapper .*/.exec(refused.stderr) ?? [refused.stderr];
-  await runCommand("bash", ["-c", allow]);
+  const [allow] = /npm run psql .*grant usage on foreign data wrapper .*/.exec(refused.stderr) ?? [refused.stderr];
+  await cluster.paste(allow);
   const { stdout, stderr } = await cluster.run("import", ...from, "--json");
   expect(stderr).toContain("ROW SECURITY DOES NOT HOLD FOR app: the policies of public.invoices");
   const { differences, others } = JSON.parse(stdout);

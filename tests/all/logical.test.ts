@@ -1,4 +1,4 @@
-import { execFileSync, spawn } from "node:child_process";
+import { spawn } from "node:child_process";
 import { once } from "node:events";
 import Docker from "dockerode";
 import pg from "pg";
@@ -104,8 +104,8 @@ test("a dump empties no search_path for the next file, and names may need quotes
 /** Does what is printed. Returns for how many faults. */
 async function follow(): Promise<number> {
   const faults = await stack.faults();
-  const commands = faults.map(({ remedy = "" }) => /docker exec (?:'[^']*'|\\'|[^;'])*/.exec(remedy)?.[0]);
-  for (const command of commands) execFileSync("sh", ["-c", command ?? "exit 1"]);
+  const commands = faults.map(({ remedy = "" }) => /npm run psql (?:'[^']*'|\\'|[^;'])*/.exec(remedy)?.[0]);
+  for (const command of commands) await stack.cluster.paste(command ?? "exit 1");
   return faults.length;
 }
 
@@ -268,7 +268,7 @@ test("migrations: a detached partition is used again with other bounds", async (
     alter table parts attach partition part for values from (10) to (20)`);
   const [{ remedy = "" } = {}] = await stack.faults();
   expect(remedy).toContain("delete_from");
-  execFileSync("bash", ["-c", /docker exec .*/.exec(remedy)![0]]);
+  await stack.cluster.paste(/npm run psql .*/.exec(remedy)![0]);
   await until(async () => (await stack.onSubscriber("select from ring.parts where id = 11"))[0], {
     timeout: 60_000,
     onTimeout: () => new Error("the subscriber does not go on"),

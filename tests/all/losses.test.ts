@@ -1,4 +1,3 @@
-import { spawnSync } from "node:child_process";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { startCluster, type TestCluster } from "../integration/support/cluster.ts";
 import { onTerminal } from "../integration/support/terminal.ts";
@@ -43,7 +42,7 @@ test("another container for the primary loses them: the preview says so, and up 
   cluster.configure({ resources: { shmSize: "128MB" } });
   const { stdout } = await cluster.run("preview");
   expect(stdout).toMatch(/not everything is kept; 2 nodes replaced one by one/);
-  expect(stdout).toMatch(/pg-1: unlogged tables of app .*public\.import\n +! to keep them: docker exec /);
+  expect(stdout).toMatch(/pg-1: unlogged tables of app .*public\.import\n +! to keep them: npm run psql /);
   const refused = await cluster.try("up", "--yes");
   expect(refused.exitCode).toBe(1);
   expect(refused.stderr).toMatch(/public\.import[\s\S]*Nothing was changed.*--allow-data-loss/);
@@ -52,8 +51,8 @@ test("another container for the primary loses them: the preview says so, and up 
   expect(asked.status).toBe(1);
   expect(await rows()).toBe(1000);
 
-  const [, keep] = /to keep them: (docker exec .*)/.exec(refused.stderr)!;
-  expect(spawnSync("bash", ["-c", keep!], { encoding: "utf8" })).toMatchObject({ status: 0 });
+  const [, keep] = /to keep them: (npm run psql .*)/.exec(refused.stderr)!;
+  await cluster.paste(keep!);
   await cluster.up();
   expect(await rows()).toBe(1000);
 });

@@ -15,12 +15,10 @@ import { edit } from "../integration/support/edit.ts";
 const other = (node: string) => (node === "pg-1" ? "pg-2" : "pg-1");
 
 /** Runs what follows these words in a report, as a user would paste it. */
-function follow(report: string, words: string): string {
-  const [, command] = new RegExp(`${words}(docker exec .*?)(?:; |$)`, "m").exec(report) ?? [];
+function follow(cluster: TestCluster, report: string, words: string): Promise<string> {
+  const [, command] = new RegExp(`${words}((?:docker exec|npm run psql) .*?)(?:; |$)`, "m").exec(report) ?? [];
   expect(command, report).toBeDefined();
-  const { status, stdout, stderr } = spawnSync("bash", ["-c", command!], { encoding: "utf8" });
-  expect(status, `${command}\n${stderr}`).toBe(0);
-  return stdout;
+  return cluster.paste(command!);
 }
 
 /** SQLSTATE too_many_connections. */
@@ -68,8 +66,8 @@ test("another node leads, and nothing is lost without a word", async () => {
   const refused = await cluster.try("switchover");
   expect(refused.exitCode).toBe(1);
   expect(refused.stderr).toContain("public.import");
-  follow(refused.stderr, "emptied .*\n.*To keep them: ");
-  follow(refused.stderr, "miss changes.*\n.*while nobody reads from them, ");
+  await follow(cluster, refused.stderr, "emptied .*\n.*To keep them: ");
+  await follow(cluster, refused.stderr, "miss changes.*\n.*while nobody reads from them, ");
   await cluster.sql(first, "create table orders as select 1 as id", "app");
   // Its reader goes on, and PostgreSQL copies the slot.
   const read = "select data from pg_logical_slot_get_changes('cdc', null, null)";
@@ -157,15 +155,15 @@ test("an index whose build an edit cuts off is named before, and afterwards", as
   expect((await cluster.run("status")).stdout).not.toContain("invalid");
 
   await cluster.sql("pg-1", "alter system set shared_preload_libraries = 'pg_stat_statements,auto_explain'");
-  follow((await cluster.try("preview")).stdout, "Take it back.*\n *");
+  await follow(cluster, (await cluster.try("preview")).stdout, "Take it back.*\n *");
   // What is in force already holds nothing up: the proof names it.
   await cluster.sql("pg-1", "alter system set work_mem = '16MB'");
   cluster.configure({ parameters: { max_connections: 120, work_mem: "32MB" } });
   expect((await cluster.run("preview")).stdout).toContain("On pg-1, this edit cuts off the build of an index");
   const { stdout, stderr } = await cluster.try("up", "--yes");
   await cutOff;
-  follow(`${stdout}${stderr}`, "set by ALTER SYSTEM: work_mem = 16MB\n.*then ");
-  follow((await cluster.run("status")).stdout, "are invalid.*: public.mails\n.*What to do: ");
+  await follow(cluster, `${stdout}${stderr}`, "set by ALTER SYSTEM: work_mem = 16MB\n.*then ");
+  await follow(cluster, (await cluster.run("status")).stdout, "are invalid.*: public.mails\n.*What to do: ");
   expect((await cluster.run("status")).stdout).not.toContain("invalid");
 });
 
@@ -191,7 +189,7 @@ test("nobody gets an empty database in place of his data", async () => {
   const renamed = await cluster.try("up", "--yes");
   expect(renamed.exitCode).toBe(1);
   await expect(cluster.pulumi("up", "--yes", "--skip-preview")).rejects.toThrow("cut off from their data");
-  follow(renamed.stderr, "need the new connection string:\n +");
+  await follow(cluster, renamed.stderr, "need the new connection string:\n +");
   await cluster.up();
   expect(await rows("shop")).toEqual([{ id: 1 }]);
   cluster.configure({ database: "store", databases: [{ name: "shop" }] });
@@ -244,7 +242,7 @@ test("what is wrong has its cause in the report, and advice that works", async (
   }
   const { stdout } = await cluster.try("status");
   expect(stdout).toContain("public.names_name");
-  follow(stdout, "FAIL collation: .*\n.*What to do: ");
+  await follow(cluster, stdout, "FAIL collation: .*\n.*What to do: ");
   expect((await cluster.try("status")).stdout).not.toContain("collation");
 
   // Rows that only a dead primary had.

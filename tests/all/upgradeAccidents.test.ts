@@ -48,7 +48,7 @@ test("plain Pulumi says what an edited version costs, and what is in its way, an
   const said = await previewOf("preview");
   expect(said).toMatch(/time: about .*\n.*disk: up to .*\n.*memory: /);
   expect(said).toMatch(/column .*wal_write.* does not exist/);
-  execSync(/docker exec .* replica identity default'/.exec(said)![0]);
+  await cluster.paste(/npm run psql .* replica identity default'/.exec(said)![0]);
   await query(pooled, "drop view writes; select * from item where id < bound(); select wal_sync from pg_stat_wal");
   const again = await refusalOf(cluster, "preview");
   expect(again).toMatch(/id < bound\(\)\n +costs \d+ times as much: Seq Scan on item/);

@@ -1,3 +1,4 @@
+import { superuserPsql, logsCommand } from "../../src/core/command.ts";
 import { expect, test } from "vitest";
 import { stringify } from "yaml";
 import { type Alert, alerts, type Unit } from "../../src/health/alerts.ts";
@@ -12,8 +13,8 @@ const templates: Readonly<Record<Unit, string>> = {
 
 const templateOf = (text: string, { unit }: Alert) =>
   text
-    .replaceAll("{exec}", "docker exec {cluster}-{instance}")
-    .replaceAll("{log}", "docker logs --tail 50 {cluster}-{instance}")
+    .replaceAll("{psql}", superuserPsql("{cluster}", "{instance}"))
+    .replaceAll("{log}", logsCommand("{cluster}", "{instance}"))
     .replaceAll(/\{(\w+)\}/g, (_, name) =>
       name === "value" ? (unit ? templates[unit] : "{{ $value }}") : `{{ $labels.${name} }}`,
     );

@@ -147,6 +147,13 @@ export class TestCluster implements AsyncDisposable {
     );
   }
 
+  /** Runs a printed command in a shell in the stack's folder, as a user pastes it. It must succeed. Returns its stdout. */
+  async paste(line: string): Promise<string> {
+    const { exitCode, stdout, stderr } = await this.process("bash", ["-c", line]);
+    if (exitCode !== 0) throw new Error(`${line}\nended with exit code ${exitCode}:\n${stdout}\n${stderr}`);
+    return stdout;
+  }
+
   /** Ends all that its commands do, as a crash of the machine would. */
   kill(): void {
     for (const group of this.running) process.kill(-group, "SIGKILL");

@@ -14,13 +14,13 @@ test.each<[Cost, string[], boolean]>([
 });
 
 test("an invalid index is built anew, and what a reindex has left is dropped", () => {
-  expect(examineIndexes({ name: "app", invalid: [] }, "docker exec c", "pg-1")).toEqual([]);
+  expect(examineIndexes({ name: "app", invalid: [] }, "psql", "pg-1")).toEqual([]);
   const invalid = ["public.mails", "public.mails_ccnew1"];
-  expect(examineIndexes({ name: "app", invalid }, "docker exec c", "pg-1")).toMatchObject([
+  expect(examineIndexes({ name: "app", invalid }, "psql", "pg-1")).toMatchObject([
     {
       ok: true,
       remedy:
-        "docker exec c psql -d app -c 'reindex index concurrently public.mails' -c 'drop index concurrently public.mails_ccnew1'",
+        "psql -d app -c 'reindex index concurrently public.mails' -c 'drop index concurrently public.mails_ccnew1'",
     },
   ]);
 });

@@ -3,7 +3,7 @@ import { planCluster } from "../../../src/core/planCluster.ts";
 import { parseStackFile } from "../../../src/core/read/fromFile.ts";
 import { validateSpec } from "../../../src/core/read/validate.ts";
 import { conflictsIn, remedyFor } from "../../../src/follow/conflicts.ts";
-import { Container } from "../../../src/place/container.ts";
+import { containerOf } from "../../../src/place/cluster.ts";
 
 const plan = planCluster(
   validateSpec(
@@ -27,7 +27,7 @@ test.for([
     'duplicate key value violates unique constraint "t_pkey"',
     "Key (id)=(O'Hara) already exists.",
     target,
-    `docker exec unit-pg-2 psql -d app -c 'select postgres_cluster.delete_from('\\''"public"."t" where id = '\\'''\\''O'\\'''\\'''\\'''\\''Hara'\\'''\\'''\\'')'`,
+    `npm run psql -- --stack unit --superuser --node pg-2 -- -d app -c 'select postgres_cluster.delete_from('\\''"public"."t" where id = '\\'''\\''O'\\'''\\'''\\'''\\''Hara'\\'''\\'''\\'')'`,
   ],
   [
     'duplicate key value violates unique constraint "t_pkey"',
@@ -49,7 +49,7 @@ test.for([
   ['type "vector" does not exist', "", target, "databases: [{ name: app, extensions: [its name] }]"],
 ] as const)("%s: the remedy leaves nothing out", ([message, detail, relation, remedy]) => {
   const log = [`ERROR:  ${message}`, ...(detail ? [`DETAIL:  ${detail}`] : []), context(relation)].join("\n");
-  const found = remedyFor(plan, "pg-2", new Container("unit-pg-2"), conflictsIn(log)[0]);
+  const found = remedyFor(plan, "pg-2", containerOf(plan, "pg-2"), conflictsIn(log)[0]);
   expect(found).toContain(remedy);
   expect(found).not.toContain("skip");
 });
@@ -60,7 +60,7 @@ test("a worker that can't start is named, with the parameter that it lacks; othe
     `WARNING:  out of background worker slots\nHINT:  ${hint}\nWARNING:  left out: x\n${context("")}`,
   );
   expect(found).toEqual([{ message: "out of background worker slots", detail: hint }]);
-  expect(remedyFor(plan, "pg-2", new Container("unit-pg-2"), found[0])).toContain(
+  expect(remedyFor(plan, "pg-2", containerOf(plan, "pg-2"), found[0])).toContain(
     "`parameters` in configs/Pulumi.unit.yaml",
   );
 });
@@ -69,7 +69,7 @@ test("rows that keep a partition from being attached are removed from that table
   const log = `ERROR:  partition constraint of relation "Old" is violated by some row
 CONTEXT:  SQL statement "ALTER TABLE events ATTACH PARTITION archive."Old" FOR VALUES FROM (5) TO (6)"
 \t${context(target).replace("CONTEXT:  ", "")}`;
-  expect(remedyFor(plan, "pg-2", new Container("unit-pg-2"), conflictsIn(log)[0])).toContain(
+  expect(remedyFor(plan, "pg-2", containerOf(plan, "pg-2"), conflictsIn(log)[0])).toContain(
     `postgres_cluster.delete_from('\\''archive."Old"'\\'')`,
   );
 });

@@ -86,7 +86,7 @@ const target = {
   plan: { stack: "quorum" },
   database: "app",
   owner: "app",
-  container: { typed: () => "docker exec pg-1" },
+  container: { commands: { psql: "psql" } },
 };
 
 test("what is refused is told at once, with what helps", () => {
@@ -115,7 +115,7 @@ test("what is refused is told at once, with what helps", () => {
   expect(() => judged(error(30, "23514", "violates", "CONSTRAINT NAME:  known\n"))).toThrow("  alter table a …;");
   const wrapper = error(8, "42501", "permission denied for foreign-data wrapper postgres_fdw");
   expect(() => judged(`${wrapper}${error(9, "42704", 'server "s" does not exist')}`)).toThrow(
-    "docker exec pg-1 psql -d app -c 'grant usage on foreign data wrapper postgres_fdw to app'",
+    "psql -d app -c 'grant usage on foreign data wrapper postgres_fdw to app'",
   );
   expect(() => judged(error(8, "F0000", 'could not open dictionary file "x.dict"'))).toThrow("german_stem");
 });

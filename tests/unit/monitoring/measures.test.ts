@@ -55,7 +55,9 @@ describe("load", () => {
     });
     expect(others).toEqual([]);
     expect(found!.detail).toBe("others have waited for 83 min for a lock that a session of web in app holds");
-    expect(found!.remedy).toMatch('`docker exec dev-pg-1 psql -c "select pg_terminate_backend(42)"` ends it');
+    expect(found!.remedy).toMatch(
+      '`npm run psql -- --stack dev --superuser --node pg-1 -- -c "select pg_terminate_backend(42)"` ends it',
+    );
   });
 
   test("names a transaction that is prepared and forgotten, and the statement that ends it", () => {

@@ -61,6 +61,6 @@ test("one etcd of several that is not healthy is a fault, though the others deci
     arbiter: { alive: [], watched: [], ownFaults: { "arbiter-b": "timed out" } },
     backups: [],
   });
-  const remedy = expect.stringContaining("docker -H ssh://b logs --tail 50 unit-arbiter-b");
+  const remedy = expect.stringContaining("npm run logs -- --stack unit arbiter-b");
   expect(findings).toEqual([expect.objectContaining({ ok: false, node: "arbiter-b", remedy })]);
 });

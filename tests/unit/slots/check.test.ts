@@ -22,10 +22,10 @@ function remedyOf(slot: { readonly name: string; readonly status: string; readon
 test("what to do about a consumer's slot depends on whether it still lives, and somebody reads from it", () => {
   const slot = { name: "debezium", status: "extended", active: true };
   expect(remedyOf(slot)).toContain(
-    `docker exec unit-pg-1 psql -d shop -c "select pg_logical_emit_message(true, 'heartbeat', '')"`,
+    `npm run psql -- --stack unit --superuser -- -d shop -c "select pg_logical_emit_message(true, 'heartbeat', '')"`,
   );
   expect(remedyOf({ ...slot, active: false })).toMatch(/^start its reader soon/);
-  const drop = `docker exec unit-pg-1 psql -c "select pg_drop_replication_slot('debezium')"`;
+  const drop = `npm run psql -- --stack unit --superuser --node pg-1 -- -c "select pg_drop_replication_slot('debezium')"`;
   expect(remedyOf({ ...slot, active: false, status: "lost" })).toMatch(/begin anew/);
   expect(remedyOf({ ...slot, active: false, status: "lost" })).toContain(`${drop}; npm run up -- --stack unit`);
   expect(remedyOf({ name: "subscriber_pg_2", active: false, status: "lost" })).toMatch(/^`npm run up/);

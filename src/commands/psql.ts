@@ -1,0 +1,115 @@
+import { createReadStream, openSync } from "node:fs";
+import { resolve } from "node:path";
+import { run } from "../core/command.ts";
+import { addressOf, paths } from "../core/paths.ts";
+import { type ClusterPlan, entranceScope } from "../core/plan.ts";
+import { UserError } from "../core/userError.ts";
+import { chooseLogin, type LoginOptions } from "../entrance/login.ts";
+import { leads, Patroni } from "../nodes/patroni.ts";
+import { containerOf } from "../place/cluster.ts";
+import { type Attached, runAttached } from "../place/terminal.ts";
+import { prepare } from "../toolchain/prepare.ts";
+import { appliedCluster, prepareApplied } from "./applied.ts";
+import { runningPlan } from "./clusterPlan.ts";
+import { forwardingInterrupts } from "./signals.ts";
+
+export interface PsqlOptions extends LoginOptions {
+  readonly stack: string;
+  readonly readOnly?: boolean;
+  readonly node?: string;
+  readonly superuser?: boolean;
+  /** psql's own options. */
+  readonly rest: readonly string[];
+}
+
+type Session = Pick<Attached, "environment" | "secretFile"> & { readonly plan: ClusterPlan; readonly node: string };
+
+/** Runs the psql of a node's container on this terminal, so that no client has to be installed. Returns psql's exit code. */
+export async function psql(options: PsqlOptions): Promise<number> {
+  const { args, file } = takeFileOption(options.rest);
+  const input = file === undefined ? process.stdin : openScript(file);
+  const { plan, node, environment, secretFile } = await (options.superuser ? asSuperuser(options) : asRole(options));
+  return forwardingInterrupts((interrupts) =>
+    runAttached(containerOf(plan, node), {
+      command: ["psql", ...args],
+      // The home directory is the data volume.
+      environment: { ...environment, PSQL_HISTORY: "/tmp/psql_history" },
+      secretFile,
+      input,
+      interrupts,
+    }),
+  );
+}
+
+/** Over the node's Unix socket. Needs neither Pulumi's state nor a password, so it also works after a failed `up`. */
+async function asSuperuser(options: PsqlOptions): Promise<Session> {
+  const plan = await runningPlan(options.stack);
+  await prepare({ docker: "answers", cluster: plan.stack, quiet: true });
+  return {
+    plan,
+    node: await chooseNode(plan, options),
+    environment: { PGDATABASE: options.database ?? plan.database },
+  };
+}
+
+/** With TLS and the role's password, so that the session has the rights and settings that an application has. */
+async function asRole(options: PsqlOptions): Promise<Session> {
+  const applied = await appliedCluster(await prepareApplied(options.stack, { quiet: true }), options.stack);
+  const { role, database, password } = chooseLogin(applied, options);
+  const node = await chooseNode(applied.plan, options);
+  const tls = { PGSSLMODE: "verify-full", PGSSLROOTCERT: paths.ca };
+  return {
+    plan: applied.plan,
+    node,
+    environment: { PGHOST: addressOf(node), PGUSER: role, PGDATABASE: database, ...tls },
+    secretFile: { variable: "PGPASSFILE", line: `*:*:*:${role}:${password.replaceAll(/[\\:]/g, "\\$&")}` },
+  };
+}
+
+async function chooseNode(plan: ClusterPlan, { node, readOnly }: PsqlOptions): Promise<string> {
+  const names = plan.nodes.map(({ name }) => name);
+  if (node !== undefined) {
+    if (names.includes(node)) return node;
+    throw new UserError(`Stack ${plan.stack} has no node ${node}. Its nodes: ${names.join(", ")}.`);
+  }
+  const patroni = new Patroni(plan, entranceScope(plan));
+  const members = readOnly ? ((await patroni.members()) ?? []) : [];
+  const standby = members.find((member) => !leads(member) && member.state === "streaming");
+  const chosen = readOnly ? standby : await patroni.leader();
+  if (chosen !== undefined) return chosen.name;
+  const lacking = readOnly ? "no standby that streams from its primary" : "no running primary";
+  throw new UserError(
+    `Stack ${plan.stack} has ${lacking}. Choose a node with --node (${names.join(", ")}), or see what is wrong: ${run("status")} --stack ${plan.stack}`,
+  );
+}
+
+/** psql can't open this machine's files, so the script of `-f FILE` has to reach it through standard input. */
+export function takeFileOption(given: readonly string[]): { args: readonly string[]; file?: string } {
+  const files: string[] = [];
+  const args: string[] = [];
+  for (let index = 0; index < given.length; index++) {
+    const arg = given[index]!;
+    // Options without a value may stand before it in the same word, as in `-1f`.
+    const [, option, attached] = /^(-[01aAbeEHnqsStxXz]*f|--file(?:=|$))(.*)$/s.exec(arg) ?? [];
+    const file = option === undefined ? undefined : attached || given[++index];
+    if (file === undefined) args.push(arg);
+    else args.push(option!.replace("=", ""), "-");
+    if (file !== undefined) files.push(file);
+  }
+  if (files.length > 1) {
+    throw new UserError(
+      `psql runs in the node's container, and can be given one file only. For several: cat ${files.join(" ")} | …`,
+    );
+  }
+  return files[0] === undefined || files[0] === "-" ? { args } : { args, file: files[0] };
+}
+
+function openScript(file: string): NodeJS.ReadableStream {
+  // `npm run` changes to the project's folder, and notes where the user is.
+  const path = resolve(process.env.INIT_CWD ?? "", file);
+  try {
+    return createReadStream(path, { fd: openSync(path, "r") });
+  } catch (error) {
+    throw new UserError(`Cannot read ${path}: ${(error as NodeJS.ErrnoException).code}`, { cause: error });
+  }
+}

@@ -1,0 +1,71 @@
+import { randomBytes } from "node:crypto";
+import { type EventEmitter, once } from "node:events";
+import { ReadStream } from "node:tty";
+import { type Container, unlessEnded } from "./container.ts";
+
+/** A program that runs in a container, attached to this process's standard streams. */
+export interface Attached {
+  readonly command: readonly [program: string, ...args: string[]];
+  readonly environment: Readonly<Record<string, string>>;
+  /** A line that must be in no environment and on no command line. `variable` gets the path of a file that has it. */
+  readonly secretFile?: { readonly variable: string; readonly line: string } | undefined;
+  readonly input: NodeJS.ReadableStream;
+  /** Emits `interrupt` for each Ctrl-C that arrives as a signal. */
+  readonly interrupts: EventEmitter;
+}
+
+/**
+ * Docker can't signal an exec, and leaves it running when its client is gone (moby/moby#9098): a psql would keep its transaction and
+ * locks for ever. So a second exec passes interrupts on, and ends the program when its own input ends, as it does when this process dies.
+ */
+const supervisor = `umask 077; mkdir "$1" && cd "$1" || exit
+IFS= read -r secret; printf '%s\\n' "$secret" > secret; echo ready
+signal() { [ "$(cat "/proc/$(cat pid)/comm")" = "$program" ] && kill -s "$1" "$(cat pid)"; } 2> /dev/null
+program=$2
+while read -r; do signal INT; done
+signal INT && sleep 1 # the program gets the time to cancel its statement
+signal HUP; rm -r "$1"`;
+
+/** If memory runs out, the kernel is to end this program rather than the container's server. */
+const launcher = `echo $$ > "$1/pid"; echo 1000 > /proc/self/oom_score_adj; shift; exec "$@"`;
+
+/** Runs the program as `docker exec -i` does, with a terminal if this process has one. Returns the program's exit code. */
+export async function runAttached(container: Container, attached: Attached): Promise<number> {
+  const { command, secretFile, input, interrupts } = attached;
+  const folder = `/tmp/session-${randomBytes(8).toString("hex")}`;
+  const control = await container.open(["bash", "-c", supervisor, "supervisor", folder, command[0]]);
+  const terminal = input instanceof ReadStream && process.stdout.isTTY ? input : undefined;
+  try {
+    control.input.write(`${secretFile?.line ?? ""}\n`);
+    await Promise.race([once(control.output, "data"), once(control.output, "end")]);
+    interrupts.on("interrupt", () => control.input.write("\n"));
+    const environment = {
+      ...attached.environment,
+      ...(secretFile && { [secretFile.variable]: `${folder}/secret` }),
+      ...(terminal && { TERM: "xterm" }), // the image has no description of most other terminals
+    };
+    const session = await container.session(["bash", "-c", launcher, "launcher", folder, ...command], {
+      Env: Object.entries(environment).map(([name, value]) => `${name}=${value}`),
+      Tty: terminal !== undefined,
+    });
+    session.output.pipe(process.stdout, { end: false });
+    session.errors.pipe(process.stderr, { end: false });
+    // As after `| head`: the supervisor ends the program, and the rest of its output is dropped.
+    process.stdout.once("error", () => {
+      session.output.unpipe().resume();
+      control.input.end();
+    });
+    input.pipe(session.input);
+    if (terminal) {
+      terminal.setRawMode(true);
+      const resize = () => session.resize(process.stdout.columns, process.stdout.rows).catch(unlessEnded);
+      process.stdout.on("resize", resize);
+      await resize();
+    }
+    return await session.exitCode;
+  } finally {
+    terminal?.setRawMode(false);
+    input.unpipe().pause();
+    control.input.end();
+  }
+}
