@@ -2,6 +2,7 @@ import { findParameter } from "../postgres/versions.ts";
 import { formatNumber, parseNumber, standbyLimits } from "../read/parameters.ts";
 import { type Change, type Cost, change, type Declared, shutsOut } from "./change.ts";
 import { parametersOf } from "./guarantees.ts";
+import { parameterRisks } from "./parameterRisks.ts";
 
 /** Of extensions that a cluster preloads: those of which `pg_settings` says that only a start reads them. */
 const readAtStart = [
@@ -12,6 +13,7 @@ const readAtStart = [
 
 export function parameterEdits(before: Declared, after: Declared, node: string): readonly Change[] {
   const [old, now] = [parametersOf(before.plan, node), parametersOf(after.plan, node)];
+  const [knownRisks, risks] = [parameterRisks(before, node), parameterRisks(after, node)];
   const [raised, lowered]: [string[], string[]] = [[], []];
   const changes = [...new Set([...Object.keys(old), ...Object.keys(now)])].sort().flatMap((name) => {
     if (name === "archive_command") return []; // `backups` says it
@@ -19,7 +21,11 @@ export function parameterEdits(before: Declared, after: Declared, node: string):
     const numberOf = (value: string) => parseNumber(value, unit);
     const standard = unit && boot ? formatNumber(Number(boot), unit) : boot;
     const [was, is] = [old[name] ?? standard, now[name] ?? standard];
-    if (was === is || (numberOf(was) !== undefined && numberOf(was) === numberOf(is))) return [];
+    if (was === is || (numberOf(was) !== undefined && numberOf(was) === numberOf(is))) {
+      // Another edit, such as a new slot, can make an old value risky.
+      const isNewRisk = name in risks && risks[name] !== knownRisks[name];
+      return isNewRisk ? change("inPlace", [`${name} = ${is} (unchanged)`], [node], risks[name]) : [];
+    }
     const text = [`${name} = ${is} (was ${was})`];
     if (name === "ssl_min_protocol_version") {
       if (is < was) return change("reload", text, [node], "clients may use an older version of TLS");
@@ -27,7 +33,7 @@ export function parameterEdits(before: Declared, after: Declared, node: string):
     }
     if (standbyLimits.includes(name)) (numberOf(is)! < numberOf(was)! ? lowered : raised).push(name);
     const restarts = context === "postmaster" || readAtStart.some((each) => each.test(name));
-    return change(restarts ? "restart" : "reload", text, [node]);
+    return change(restarts ? "restart" : "reload", text, [node], risks[name]);
   });
   // There is one restart for all of them; or two: see limitSteps.
   const isAlone = after.plan.scopes.some(({ nodes }) => nodes.length === 1 && nodes[0] === node);
