@@ -9,7 +9,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.cluster }}: no node accepts writes"
-          description: "what is wrong, and what to do: npm run status -- --stack {{ $labels.cluster }}"
+          description: "for details and a remedy: npm run status -- --stack {{ $labels.cluster }}"
       - alert: PostgresSilent
         expr: (sum by (cluster, scope) (up{job="postgres-cluster", role="node"}) or sum by (cluster) (up{job="postgres-cluster", role=""}) unless on (cluster) up{job="postgres-cluster", role="node"} or absent(up{job="postgres-cluster"}) - 1) < 1
         for: 60s
@@ -17,7 +17,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.cluster }}: no node answers: all of them are down, or Docker is, or only the container `monitor`"
-          description: "what is wrong, and what to do: npm run status -- --stack {{ $labels.cluster }}"
+          description: "for details and a remedy: npm run status -- --stack {{ $labels.cluster }}"
       - alert: PostgresNoEntrance
         expr: (sum by (cluster) (haproxy_backend_active_servers{role="proxy", proxy="primary"}) or sum by (cluster) (up{job="postgres-cluster", role="proxy"})) < 1
         for: 30s
@@ -25,7 +25,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.cluster }}: no client gets in to write"
-          description: "what is wrong, and what to do: npm run status -- --stack {{ $labels.cluster }}"
+          description: "for details and a remedy: npm run status -- --stack {{ $labels.cluster }}"
       - alert: PostgresTwoPrimaries
         expr: sum by (cluster, scope) (patroni_primary) > 1
         for: 30s
@@ -33,7 +33,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.cluster }}: {{ $value }} nodes lead"
-          description: "what is wrong, and what to do: npm run status -- --stack {{ $labels.cluster }}"
+          description: "for details and a remedy: npm run status -- --stack {{ $labels.cluster }}"
       - alert: PostgresCommitsWait
         expr: postgres_cluster_commit_waits_seconds > 5
         labels:
@@ -60,8 +60,29 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.cluster }}: {{ $labels.instance }} answers, but has not known for {{ $value | humanizeDuration }} how its {{ $labels.part }} is: no other alert can tell"
+          summary: "{{ $labels.cluster }}: {{ $labels.instance }} has not been able to collect its {{ $labels.part }} metrics for {{ $value | humanizeDuration }}, so the alerts on them cannot fire"
           description: "its log says why: npm run logs -- --stack {{ $labels.cluster }} {{ $labels.instance }}"
+      - alert: PostgresLockQueue
+        expr: postgres_cluster_lock_queue_sessions > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.cluster }}: {{ $labels.object }} in {{ $labels.database }} has been blocked for over a minute; clients waiting: {{ $value }}. Held by {{ $labels.holder }}. First in the queue: {{ $labels.head }}. {{ $labels.advice }}: {{ $labels.statement }}"
+          description: '`npm run psql -- --stack {{ $labels.cluster }} --superuser --node {{ $labels.instance }} -- -c "{{ $labels.statement }}"`. To prevent it, set `lock_timeout` in migrations, and `idle_in_transaction_session_timeout` in `parameters`'
+      - alert: PostgresReplayBlocked
+        expr: postgres_cluster_replay_blocked_seconds > 60
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.cluster }}: {{ $labels.instance }} serves rows that are at least {{ $value | humanizeDuration }} old: WAL replay waits on a {{ $labels.conflict }} conflict, and the oldest session that can cause it is {{ $labels.pid }} ({{ $labels.user }} in {{ $labels.database }})"
+          description: '`npm run psql -- --stack {{ $labels.cluster }} --superuser --node {{ $labels.instance }} -- -c "select pg_terminate_backend({{ $labels.pid }})"` ends it. `max_standby_streaming_delay` in `parameters` limits how long a query may block replay'
+      - alert: PostgresReplayBehind
+        expr: postgres_cluster_replay_behind_seconds > 300
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.cluster }}: {{ $labels.instance }} serves rows that are at least {{ $value | humanizeDuration }} old, and would have to replay that WAL before it could become the primary"
+          description: "to see what replay waits for: `npm run psql -- --stack {{ $labels.cluster }} --superuser --node {{ $labels.instance }} -- -c \"select wait_event_type, wait_event from pg_stat_activity where backend_type = 'startup'\"`"
       - alert: PostgresPartDown
         expr: up{job="postgres-cluster"} < 1
         for: 60s
@@ -69,7 +90,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.cluster }}: {{ $labels.instance }} does not answer"
-          description: "what is wrong, and what to do: npm run status -- --stack {{ $labels.cluster }}"
+          description: "for details and a remedy: npm run status -- --stack {{ $labels.cluster }}"
       - alert: PostgresServerDown
         expr: patroni_postgres_running < 1
         for: 60s
@@ -77,15 +98,15 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.cluster }}: the server of {{ $labels.instance }} does not run"
-          description: "what is wrong, and what to do: npm run status -- --stack {{ $labels.cluster }}"
+          description: "for details and a remedy: npm run status -- --stack {{ $labels.cluster }}"
       - alert: PostgresStandbyMissing
         expr: postgres_cluster_standbys_missing > 0
         for: 60s
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.cluster }}: {{ $value }} of the declared standbys do not follow {{ $labels.instance }}"
-          description: "what is wrong, and what to do: npm run status -- --stack {{ $labels.cluster }}"
+          summary: "{{ $labels.cluster }}: declared standbys that are not streaming from {{ $labels.instance }}: {{ $value }}"
+          description: "for details and a remedy: npm run status -- --stack {{ $labels.cluster }}"
       - alert: PostgresSendersTaken
         expr: postgres_cluster_wal_senders_used_ratio > 0.75
         labels:
@@ -99,7 +120,14 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.cluster }}: {{ $labels.instance }} has applied nothing of the publisher's for {{ $value | humanizeDuration }}"
-          description: "why, and what to do: npm run verify -- --stack {{ $labels.cluster }}"
+          description: "for details and a remedy: npm run status -- --stack {{ $labels.cluster }}"
+      - alert: PostgresSubscriptionCopyFails
+        expr: postgres_cluster_subscription_copy_fails_seconds > 60
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.cluster }}: a table copy on {{ $labels.instance }} has been failing for {{ $value | humanizeDuration }}"
+          description: "for details and a remedy: npm run status -- --stack {{ $labels.cluster }}"
       - alert: PostgresImportStands
         expr: postgres_cluster_import_stands_seconds > 60
         labels:
@@ -128,21 +156,21 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.cluster }}: slot {{ $labels.slot }} holds back {{ $value | humanizePercentage }} of the WAL that it may, and is lost after that"
-          description: "what is wrong, and what to do: npm run status -- --stack {{ $labels.cluster }}"
+          description: "for details and a remedy: npm run status -- --stack {{ $labels.cluster }}"
       - alert: PostgresArchiveWaits
         expr: postgres_cluster_archive_waiting_seconds > 300
         labels:
           severity: warning
         annotations:
           summary: "{{ $labels.cluster }}: WAL has been waiting for the repository for {{ $value | humanizeDuration }}: what is written since can't be restored"
-          description: "what is wrong, and what to do: npm run status -- --stack {{ $labels.cluster }}"
+          description: "for details and a remedy: npm run status -- --stack {{ $labels.cluster }}"
       - alert: PostgresBackupFails
         expr: postgres_cluster_backup_failures > 2
         labels:
           severity: warning
         annotations:
           summary: "{{ $labels.cluster }}: {{ $value }} attempts to back {{ $labels.stanza }} up have failed"
-          description: "what is wrong, and what to do: npm run status -- --stack {{ $labels.cluster }}"
+          description: "for details and a remedy: npm run status -- --stack {{ $labels.cluster }}"
       - alert: PostgresBackupLate
         expr: postgres_cluster_backup_late_seconds > 7200
         labels:
@@ -193,7 +221,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.cluster }}: etcd does not decide"
-          description: "what is wrong, and what to do: npm run status -- --stack {{ $labels.cluster }}"
+          description: "for details and a remedy: npm run status -- --stack {{ $labels.cluster }}"
       - alert: PostgresFailsafe
         expr: patroni_failsafe_mode_is_active > 0
         for: 60s
@@ -201,7 +229,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.cluster }}: {{ $labels.instance }} goes on without the arbiter, and nobody could take over from it"
-          description: "what is wrong, and what to do: npm run status -- --stack {{ $labels.cluster }}"
+          description: "for details and a remedy: npm run status -- --stack {{ $labels.cluster }}"
       - alert: PostgresPaused
         expr: patroni_is_paused > 0
         for: 900s
@@ -209,7 +237,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.cluster }}: maintenance mode: nobody takes over from a dead primary"
-          description: "what is wrong, and what to do: npm run status -- --stack {{ $labels.cluster }}"
+          description: "for details and a remedy: npm run status -- --stack {{ $labels.cluster }}"
       - alert: PostgresRestartPending
         expr: patroni_pending_restart > 0
         for: 1800s
@@ -224,7 +252,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.cluster }}: {{ $value }} pages of {{ $labels.instance }} are damaged"
-          description: "what is wrong, and what to do: npm run status -- --stack {{ $labels.cluster }}"
+          description: "for details and a remedy: npm run status -- --stack {{ $labels.cluster }}"
       - alert: PostgresCertificateEnds
         expr: postgres_cluster_certificate_left_ratio < 0.1
         labels:
@@ -266,8 +294,8 @@ groups:
         labels:
           severity: info
         annotations:
-          summary: "{{ $labels.cluster }}: others have waited for {{ $value | humanizeDuration }} for a lock that a session of {{ $labels.user }} in {{ $labels.database }} holds"
-          description: '`npm run psql -- --stack {{ $labels.cluster }} --superuser --node {{ $labels.instance }} -- -c "select pg_terminate_backend({{ $labels.pid }})"` ends it. To have PostgreSQL end the next one that does nothing: `idle_in_transaction_session_timeout` in `parameters`'
+          summary: "{{ $labels.cluster }}: {{ $labels.object }} in {{ $labels.database }} has had a lock queue for {{ $value | humanizeDuration }}. Held by {{ $labels.holder }}. First in the queue: {{ $labels.head }}. {{ $labels.advice }}: {{ $labels.statement }}"
+          description: '`npm run psql -- --stack {{ $labels.cluster }} --superuser --node {{ $labels.instance }} -- -c "{{ $labels.statement }}"`. To prevent it, set `lock_timeout` in migrations, and `idle_in_transaction_session_timeout` in `parameters`'
       - alert: PostgresIdleInTransaction
         expr: postgres_cluster_idle_in_transaction_seconds > 300
         labels:
@@ -297,7 +325,7 @@ groups:
           severity: info
         annotations:
           summary: "{{ $labels.cluster }}: {{ $labels.instance }} shows rows as they were {{ $value | humanizeDuration }} ago"
-          description: a long query there may hold up the replay; or its disk is too slow
+          description: "to see what replay waits for: `npm run psql -- --stack {{ $labels.cluster }} --superuser --node {{ $labels.instance }} -- -c \"select wait_event_type, wait_event from pg_stat_activity where backend_type = 'startup'\"`"
       - alert: PostgresTransactionIds
         expr: postgres_cluster_transaction_ids_used_ratio > 0.5
         labels:
@@ -310,8 +338,8 @@ groups:
         labels:
           severity: info
         annotations:
-          summary: "{{ $labels.cluster }}: nobody has asked for {{ $value | humanizeDuration }} whether there are security fixes"
-          description: "this asks, at most once a day: npm run verify -- --stack {{ $labels.cluster }}"
+          summary: "{{ $labels.cluster }}: the last successful check for security fixes was {{ $value | humanizeDuration }} ago"
+          description: "`verify` checks once a day, if the nodes can reach Debian's package servers"
       - alert: PostgresSequence
         expr: postgres_cluster_sequence_used_ratio > 0.75
         labels:

@@ -53,12 +53,19 @@ export const limits = {
 const ours = "postgres_cluster_";
 /** Whether each part answers. Of what is silent there is nothing else: a sum over nothing is nothing, and not 0. */
 const answers = (role: string) => `up{job="postgres-cluster", role="${role}"}`;
-const status = `what is wrong, and what to do: ${run("status")} --stack {cluster}`;
+const status = `for details and a remedy: ${run("status")} --stack {cluster}`;
 /** A session, by its pid. */
 const end = '`{psql} -c "select pg_terminate_backend({pid})"` ends it';
 
+/** By image/lock_queues.py. A notification has no remedy, so this names the statement that releases the queue. */
+const lockQueue = "Held by {holder}. First in the queue: {head}. {advice}: {statement}";
+const releaseQueue =
+  '`{psql} -c "{statement}"`. To prevent it, set `lock_timeout` in migrations, and `idle_in_transaction_session_timeout` in `parameters`';
+
 /** A sequence. */
 const widen = "make it and the columns that it fills `bigint`, and raise its `maxvalue` if it has one of its own";
+
+const inspectReplay = `to see what replay waits for: \`{psql} -c "select wait_event_type, wait_event from pg_stat_activity where backend_type = 'startup'"\``;
 
 /** So that it takes fewer of the connections. */
 export const relievePool = "lower `pooling.size`, which each role has in each database";
@@ -126,8 +133,29 @@ const warnings: Rules = {
     check: "unknown",
     measure: "unknown_seconds",
     above: 2 * minute,
-    says: "{instance} answers, but has not known for {value} how its {part} is: no other alert can tell",
+    says: "{instance} has not been able to collect its {part} metrics for {value}, so the alerts on them cannot fire",
     remedy: "its log says why: {log}",
+  },
+  PostgresLockQueue: {
+    check: "locks",
+    measure: "lock_queue_sessions",
+    above: 0,
+    says: `{object} in {database} has been blocked for over a minute; clients waiting: {value}. ${lockQueue}`,
+    remedy: releaseQueue,
+  },
+  PostgresReplayBlocked: {
+    check: "lag",
+    measure: "replay_blocked_seconds",
+    above: minute,
+    says: "{instance} serves rows that are at least {value} old: WAL replay waits on a {conflict} conflict, and the oldest session that can cause it is {pid} ({user} in {database})",
+    remedy: `${end}. \`max_standby_streaming_delay\` in \`parameters\` limits how long a query may block replay`,
+  },
+  PostgresReplayBehind: {
+    check: "lag",
+    measure: "replay_behind_seconds",
+    above: 5 * minute,
+    says: "{instance} serves rows that are at least {value} old, and would have to replay that WAL before it could become the primary",
+    remedy: inspectReplay,
   },
   PostgresPartDown: {
     check: "container",
@@ -148,7 +176,7 @@ const warnings: Rules = {
     expression: `${ours}standbys_missing`,
     above: 0,
     lasts: minute,
-    says: "{value} of the declared standbys do not follow {instance}",
+    says: "declared standbys that are not streaming from {instance}: {value}",
   },
   PostgresSendersTaken: {
     check: "senders",
@@ -163,7 +191,12 @@ const warnings: Rules = {
     measure: "subscription_stands_seconds",
     above: minute,
     says: "{instance} has applied nothing of the publisher's for {value}",
-    remedy: `why, and what to do: ${run("verify")} --stack {cluster}`,
+  },
+  PostgresSubscriptionCopyFails: {
+    check: "subscription",
+    measure: "subscription_copy_fails_seconds",
+    above: minute,
+    says: "a table copy on {instance} has been failing for {value}",
   },
   PostgresImportStands: {
     check: "import",
@@ -318,7 +351,7 @@ const warnings: Rules = {
   },
 };
 
-/** Still harmless. */
+/** No client is affected yet, or only briefly. What clients suffer for a minute is a warning, whatever its cause. */
 const notes: Rules = {
   PostgresConnections: {
     check: "connections",
@@ -332,8 +365,8 @@ const notes: Rules = {
     check: "locks",
     measure: "lock_waits_seconds",
     above: minute,
-    says: "others have waited for {value} for a lock that a session of {user} in {database} holds",
-    remedy: `${end}. To have PostgreSQL end the next one that does nothing: \`idle_in_transaction_session_timeout\` in \`parameters\``,
+    says: `{object} in {database} has had a lock queue for {value}. ${lockQueue}`,
+    remedy: releaseQueue,
   },
   PostgresIdleInTransaction: {
     check: "transactions",
@@ -363,7 +396,7 @@ const notes: Rules = {
     above: 30,
     lasts: minute,
     says: "{instance} shows rows as they were {value} ago",
-    remedy: "a long query there may hold up the replay; or its disk is too slow",
+    remedy: inspectReplay,
   },
   PostgresTransactionIds: {
     check: "transaction-ids",
@@ -377,8 +410,8 @@ const notes: Rules = {
     check: "packages",
     measure: "packages_unasked_seconds",
     above: limits.packages,
-    says: "nobody has asked for {value} whether there are security fixes",
-    remedy: `this asks, at most once a day: ${run("verify")} --stack {cluster}`,
+    says: "the last successful check for security fixes was {value} ago",
+    remedy: "`verify` checks once a day, if the nodes can reach Debian's package servers",
   },
   PostgresSequence: {
     check: "sequences",

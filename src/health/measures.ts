@@ -76,7 +76,7 @@ export function examineLoad({ plan, measures = {} }: Pick<Evidence, "plan" | "me
 /** A busy node is the one that answers too late, and that is most likely to have something to tell. Of a silent server, others speak. */
 export function examineUntold({ plan, measures, servers }: Pick<Evidence, "plan" | "measures" | "servers">): Finding[] {
   const untold = plan.nodes.filter(({ name }) => measures && !measures[name] && serverOf({ servers }, name));
-  const what = "not known how its disk, locks, transactions and transaction IDs are: no answer in time";
+  const what = "did not report its metrics within 5 s; the disk, lock, transaction and wraparound checks were skipped";
   return untold.map(({ name }) =>
     note("unknown", what, `look again; if it stays so: ${logsCommand(plan.stack, name)}`, name),
   );
@@ -94,6 +94,11 @@ function judge(plan: Evidence["plan"], { node, alert, measure }: Exceeded): Find
   const values: Readonly<Record<string, string>> = {
     // A node of an earlier version does not tell which session it is.
     pid: "PID",
+    // Nor more of a lock queue than its holder.
+    object: "a lock",
+    holder: `session ${measure.labels.pid}`,
+    advice: "To terminate the holder",
+    statement: `select pg_terminate_backend(${measure.labels.pid})`,
     ...measure.labels,
     instance: node,
     cluster: plan.stack,

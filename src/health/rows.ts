@@ -43,6 +43,13 @@ export const judgeRows = <Row>(
 ): Finding[] =>
   found.flatMap(({ node, database, rows }) =>
     "noAnswer" in rows
-      ? [note(check, `not known of ${database}: ${rows.noAnswer}`, logsCommand(plan.stack, node), node)]
+      ? [
+          note(
+            check,
+            `the check was skipped for database ${database}: ${rows.noAnswer}`,
+            logsCommand(plan.stack, node),
+            node,
+          ),
+        ]
       : rows.flatMap((row) => judge(row, database, node)),
   );

@@ -63,6 +63,21 @@ class Seldom:
         self.next = min(self.next, self.clock() + seconds)
 
 
+class Rising:
+    """For how many seconds a counter has kept rising; 0 once it has not for `pause` seconds."""
+
+    def __init__(self, pause: float) -> None:
+        self.pause = pause
+        self.count = float("inf")
+        self.first = self.last = float("-inf")
+
+    def __call__(self, count: float, now: float) -> float:
+        if count > self.count:
+            self.first, self.last = (self.first if now - self.last <= self.pause else now), now
+        self.count = count
+        return self.last - self.first if now - self.last <= self.pause else 0
+
+
 DISK = {
     "disk_size_bytes": "Size of the file system with this data.",
     "disk_free_bytes": "What is free there.",

@@ -7,7 +7,9 @@ import time
 from typing import Any
 
 import psycopg2
-from metrics import Metric, Seldom
+from lock_queues import SESSIONS, LockQueues, Session
+from metrics import Metric, Rising, Seldom
+from recovery_conflicts import BLOCKERS
 from role import connect_here
 
 # The pid of a session stands there only once it may be of use: each new one is a series more for Prometheus.
@@ -20,9 +22,6 @@ with here as materialized (
   select * from pg_stat_activity where backend_type = 'client backend' and pid <> pg_backend_pid()
 ), node as (select * from pg_stat_replication where usename = 'replicator' and application_name = any(%(names)s)
 ), used as materialized (select * from pg_stat_database where datname is not null and datname not like 'template_'
-), waiter as materialized (
-  select waitstart, pg_blocking_pids(pid) as holders from (
-    select pid, waitstart from pg_locks where not granted and waitstart < now() - interval '10 s' order by waitstart limit 20) as longest
 )
 select 'sessions', json_build_object('state', coalesce(state, 'unknown')), count(*)::float8
   from client where usename <> 'postgres' group by state
@@ -34,10 +33,6 @@ union all (select 'longest_transaction_seconds', json_strip_nulls(json_build_obj
 union all (select 'idle_in_transaction_seconds', json_strip_nulls(json_build_object('database', datname, 'user', usename,
     'pid', case when state_change < now() - interval '1 min' then pid end)), extract(epoch from now() - state_change)
   from client where state like 'idle in transaction%%' order by state_change limit 1)
-union all (select 'lock_waits_seconds', json_build_object('database', datname, 'user', coalesce(usename::text, backend_type), 'pid', pid),
-    extract(epoch from now() - waitstart)
-  from waiter join pg_stat_activity on pid = any(holders)
-  where pid not in (select pid from pg_locks where not granted and pid is not null) order by waitstart limit 1)
 union all (select 'prepared_transaction_seconds', json_build_object('database', database, 'user', owner,
     'transaction', quote_literal(gid)), extract(epoch from now() - prepared)
   from here, pg_prepared_xacts where not standby and prepared < now() - interval '10 s' order by prepared limit 1)
@@ -47,6 +42,8 @@ union all select case subname when 'postgres_cluster_import' then 'unimported' e
   where not standby and subenabled and subname ~ '^(subscriber_|postgres_cluster_import$)' and not exists (
     select from pg_stat_subscription join pg_stat_activity using (pid)
       where subid = s.oid and worker_type = 'apply' and backend_start < now() - interval '3 s')
+union all select 'copy_errors', '{}', coalesce(sum(sync_error_count), 0) from pg_stat_subscription_stats
+  where starts_with(subname, 'subscriber_')
 union all select 'database_closed', json_build_object('database', datname, 'how', how, 'statement', statement), 1
   from here, pg_database d join pg_roles r on r.oid = datdba and rolname = datname and datname ~ '^[a-z_][a-z0-9_]*$', lateral (
     select 'lets nobody in', format('alter database %%I allow_connections true', datname) where not datallowconn
@@ -70,6 +67,8 @@ union all (select 'wal_senders_used_ratio', json_build_object('user', usename, '
   group by usename, usesysid having count(*) > 1 order by count(*) desc limit 1)
 union all select 'replay_lag_seconds', '{}', case when flushed <= replayed then 0
     else extract(epoch from now() - pg_last_xact_replay_timestamp()) end from here where standby
+union all select 'replay_position', json_build_object('received', flushed - '0/0', 'replayed', replayed - '0/0'), 0
+  from here where standby and flushed is not null
 union all select 'slot_kept_bytes', json_build_object('slot', slot_name), greatest(0, flushed - restart_lsn)
   from here, pg_replication_slots where not temporary and not standby
 union all select 'slot_kept_ratio', json_build_object('slot', slot_name), case when invalidation_reason is not null then 1
@@ -120,6 +119,9 @@ ALWAYS = [
     "longest_transaction_seconds",
     "idle_in_transaction_seconds",
     "lock_waits_seconds",
+    "lock_queue_sessions",
+    "replay_blocked_seconds",
+    "replay_behind_seconds",
     "prepared_transaction_seconds",
     "wal_senders_used_ratio",
     "import_stands_seconds",
@@ -133,6 +135,11 @@ class Server:
         self.sizes = Seldom(lambda cursor: rows(cursor, SIZES), time.monotonic)
         self.sequences = Seldom(of_sequences, time.monotonic, 600)
         self.seen: dict[str, dict[str, float]] = {}
+        self.queues = LockQueues(table_name)
+        self.received: list[
+            tuple[float, int]
+        ] = []  # when a standby was seen to have received how much, while not replayed
+        self.copy_errors = Rising(45)  # more than lies between two measurements
         self.lock = threading.Lock()
         self.connection: Any = None
 
@@ -157,11 +164,35 @@ class Server:
             if any(each.value > 0.75 for each in sequences):  # somebody may be mending it
                 self.sequences.hurry(60)
             found += sequences
+        found += self.of_blocking(cursor, next((each.labels for each in found if each.name == "replay_position"), None))
+        errors = next(each.value for each in found if each.name == "copy_errors")
+        found.append(Metric("subscription_copy_fails_seconds", self.copy_errors(errors, time.monotonic())))
         stands = self.longest("unimported", found)
         found += [Metric("import_stands_seconds", stands, each.labels) for each in found if each.name == "unimported"]
         none = [Metric(name, 0) for name in always if all(each.name != name for each in found)]
         commits = Metric("commit_waits_seconds", self.longest("waiting", found))
         return [*found, *none, *sizes, commits, Metric("subscription_stands_seconds", self.longest("unapplied", found))]
+
+    def of_blocking(self, cursor: Any, position: Any) -> list[Metric]:
+        """`position`: of a standby's replay. The time of the last replayed commit won't do: it is old after every quiet period."""
+        now = time.monotonic()
+        seen = [*self.received, (now, position["received"])] if position else []
+        self.received = [(at, received) for at, received in seen if received > position["replayed"]]
+        behind = now - self.received[0][0] if self.received else 0
+        found = [Metric("replay_behind_seconds", behind)]
+        blockers = fetch(cursor, BLOCKERS) if self.received else []
+        if blockers and behind > 0:
+            pid, user, _, database, conflict = blockers[0]  # the oldest transaction
+            labels = {"pid": pid, "user": user, "database": database, "conflict": conflict}
+            found.append(Metric("replay_blocked_seconds", behind, labels))
+        sessions = [Session(*row) for row in fetch(cursor, SESSIONS)]
+        # pg_blocking_pids() knows nothing of the startup process's own wait.
+        holders = [pid for pid, *_ in blockers]
+        sessions = [
+            each._replace(blocked_by=holders) if each.backend_type == "startup" and each.mode else each
+            for each in sessions
+        ]
+        return [*found, *self.queues.measure(sessions, now)]
 
     def longest(self, name: str, found: list[Metric]) -> float:
         """PostgreSQL does not say since when a commit waits, or no worker lasts: as long as that was seen each time."""
@@ -177,8 +208,22 @@ def connect(database: str = "postgres") -> Any:
 
 
 def rows(cursor: Any, query: str, values: dict[str, Any] | None = None) -> list[Metric]:
+    return [Metric(name, value, labels) for name, labels, value in fetch(cursor, query, values)]
+
+
+def fetch(cursor: Any, query: str, values: dict[str, Any] | None = None) -> list[Any]:
     cursor.execute(query, values)
-    return [Metric(name, value, labels) for name, labels, value in cursor.fetchall()]
+    return cursor.fetchall()
+
+
+def table_name(database: str, oid: int) -> str:
+    """Only its own database knows it. That may have no connection left, or its catalogue may be locked, too."""
+    with (
+        contextlib.suppress(psycopg2.OperationalError, psycopg2.DataError),
+        contextlib.closing(connect(database)) as server,
+    ):
+        return fetch(server.cursor(), "select %(oid)s::oid::regclass::text", {"oid": oid})[0][0]
+    return f"the relation with OID {oid}"
 
 
 last_sequences: dict[str, list[Metric]] = {}

@@ -57,7 +57,10 @@ function examineParameters(evidence: Evidence, node: string, server: Server): Fi
   if (server.errors.length > 0) found(server.errors.join("; "), up);
   if (server.altered.length > 0) {
     const reset = `${superuserPsql(plan.stack, node)} -c 'alter system reset all' -c 'select pg_reload_conf()'`;
-    found(`set by ALTER SYSTEM: ${server.altered.join(", ")}`, `declare them in \`parameters\`, then ${reset}`);
+    found(
+      `set by ALTER SYSTEM: ${server.altered.join(", ")}`,
+      `these override the stack file. To go back to its values: ${reset}. To keep one, first put that value into \`parameters\` and run \`up\``,
+    );
   }
   if (!server.loaded) found("the server has not read its configuration since it was changed", reload);
   return findings.length > 0 ? findings : [pass("parameters", "all in force", node)];

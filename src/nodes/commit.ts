@@ -1,4 +1,5 @@
 import type { Client } from "pg";
+import { named } from "../core/command.ts";
 import type { ScopePlan } from "../core/plan.ts";
 import { declaredSettings, type NoAnswer, noAnswer, serverOf, writableNodes } from "../health/evidence.ts";
 import { type Finding, fail, type Proof, type ProofContext, pass } from "../health/finding.ts";
@@ -120,7 +121,7 @@ async function arrivalOf(client: Client, written: Written | NoAnswer): Promise<n
 
 function judgeCommit({ scope, primary, written, arrivals }: Commit): Finding[] {
   const { standbys: number } = declaredSettings(scope);
-  const seeOthers = "see what else was found about the standbys";
+  const seeOthers = `\`${named("status")}\` shows whether each standby is streaming, and how far behind it is`;
   if ("noAnswer" in written) {
     return [fail("commit", `no row can be written: ${written.noAnswer}`, seeOthers, primary)];
   }
@@ -139,7 +140,7 @@ function judgeCommit({ scope, primary, written, arrivals }: Commit): Finding[] {
   const reads = Object.entries(arrivals).map(([node, arrival]) =>
     typeof arrival === "number"
       ? pass("row", "a row written on the primary is read", node)
-      : fail("row", `a row written on ${primary} is not read: ${arrival.noAnswer}`, seeOthers, node),
+      : fail("row", `a test row written on ${primary} could not be read here: ${arrival.noAnswer}`, seeOthers, node),
   );
   return [commit, ...reads];
 }

@@ -87,11 +87,14 @@ function render(plan: ClusterPlan, at: At): string {
     name,
     urls((each) => isHidden(each) && each.host === host),
   ]);
+  const followers = plan.scopes.filter(({ follows }) => follows).flatMap(({ nodes }) => nodes);
   const config = {
     cluster: stack,
     more: `What to do: ${run("status")} --stack ${stack}`,
     nodes: entranceScope(plan).nodes,
     entrances: isSpread(plan) ? [] : withRole(plan, "proxy").map(({ name }) => name),
+    // The steps of an upgrade create and replace these, and clients don't depend on them.
+    ...(followers.length > 0 && { planned: [...followers, ...withRole(plan, "backup").map(({ name }) => name)] }),
     containers: urls((each) => !isHidden(each)),
     ...(isSpread(plan) && { beside: Object.fromEntries(beside) }),
     etcd: withRole(plan, "arbiter").map(({ name }) => `https://${hostAndPort(at(name, "etcd"))}`),

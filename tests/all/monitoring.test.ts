@@ -122,9 +122,13 @@ const rest: Readonly<Record<string, readonly [series: string, bad: number, good:
   PostgresSequence: ["postgres_cluster_sequence_used_ratio", 0.97, 0.1],
   PostgresSequenceRunsOut: ["postgres_cluster_sequence_used_ratio", 0.97, 0.1],
   PostgresSubscriptionStands: ["postgres_cluster_subscription_stands_seconds", 90, 0],
+  PostgresSubscriptionCopyFails: ["postgres_cluster_subscription_copy_fails_seconds", 90, 0],
   PostgresImportStands: ["postgres_cluster_import_stands_seconds", 90, 0],
   PostgresDatabaseClosed: ["postgres_cluster_database_closed", 1, 0],
   PostgresSendersTaken: ["postgres_cluster_wal_senders_used_ratio", 0.8, 0],
+  PostgresLockQueue: ["postgres_cluster_lock_queue_sessions", 4, 0],
+  PostgresReplayBlocked: ["postgres_cluster_replay_blocked_seconds", 90, 0],
+  PostgresReplayBehind: ["postgres_cluster_replay_behind_seconds", 400, 0],
   PostgresPoolWaits: ["postgres_cluster_pool_waits_seconds", 40, 0],
 };
 

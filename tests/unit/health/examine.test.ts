@@ -108,6 +108,13 @@ test("a cluster that runs what it declares has no fault", () => {
   expect(faults(evidenceOf(planOf("{ number: 2 }")))).toEqual([]);
 });
 
+test("a leader that is still in recovery is not called silent", () => {
+  const replay = { bytes: 2100, waitEvent: "Lock:relation" };
+  expect(faults(evidenceOf(planOf("{ number: 1 }"), { "pg-1": { standby: true, replay } }))).toEqual([
+    "leader pg-1: was elected primary but has not been promoted yet: 2.1 kB of WAL are left to replay (wait event of the startup process: Lock:relation)",
+  ]);
+});
+
 describe("how many standbys a commit waits for", () => {
   const server = (names: string, standbys: readonly Standby[]) =>
     evidenceOf(planOf("{ number: 1 }"), {

@@ -4,11 +4,16 @@ import json
 import os
 import unittest
 
-from metrics import Metric, Seldom, render, source_of
+from metrics import Metric, Rising, Seldom, render, source_of
 from schedule import of_stanza
 
 
 class Metrics(unittest.TestCase):
+    def test_errors_count_only_while_they_recur(self) -> None:
+        rising = Rising(45)
+        counts = [7, 8, 9, 12, 12, 12, 13]
+        self.assertEqual([rising(count, 30 * at) for at, count in enumerate(counts)], [0, 0, 30, 60, 60, 0, 0])
+
     def test_what_users_name_stays_text(self) -> None:
         metric = Metric("database_bytes", 7, {"database": 'a"b\\c\nd'})
         self.assertEqual(

@@ -54,9 +54,10 @@ describe("load", () => {
       measures: { "pg-1": names.map((name) => measure(name, 5000, session)) },
     });
     expect(others).toEqual([]);
-    expect(found!.detail).toBe("others have waited for 83 min for a lock that a session of web in app holds");
+    // These are the labels of a node of an earlier release.
+    expect(found!.detail).toMatch(/^a lock in app has had a lock queue for 83 min. Held by session 42\./);
     expect(found!.remedy).toMatch(
-      '`npm run psql -- --stack dev --superuser --node pg-1 -- -c "select pg_terminate_backend(42)"` ends it',
+      '`npm run psql -- --stack dev --superuser --node pg-1 -- -c "select pg_terminate_backend(42)"`',
     );
   });
 
