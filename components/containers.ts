@@ -4,6 +4,7 @@ import { labels } from "../src/core/labels.ts";
 import { addressOf, paths } from "../src/core/paths.ts";
 import type { ClusterPlan, ContainerPlan, NodePlan } from "../src/core/plan.ts";
 import { cpuPeriod } from "../src/core/spec.ts";
+import { stackLabels } from "../src/toolchain/ownership.ts";
 
 /** What every container of a cluster is made from. */
 export interface CommonInputs {
@@ -22,7 +23,7 @@ type Volume = { readonly name: pulumi.Input<string> };
 /** Few and fixed, because a changed label replaces a container. */
 export function labelsOf(stack: string, node?: string): { label: string; value: string }[] {
   const declared: [string, string][] = [
-    [labels.stack, stack],
+    ...Object.entries(stackLabels(stack)),
     ...(node ? [[labels.node, node] as [string, string]] : []),
   ];
   return declared.map(([label, value]) => ({ label, value }));

@@ -33,6 +33,7 @@ export interface Outputs {
   readonly changes: pulumi.Output<readonly string[]>;
 }
 
+/** @internal */
 export function outputsOf(
   { plan, spec, said }: Pick<Whole, "plan" | "spec" | "said">,
   { passwords, roles, caCertificate }: Credentials,

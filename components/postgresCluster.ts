@@ -14,7 +14,7 @@ import { placesOf, volumesOf } from "./place.ts";
 import { rollOut } from "./rollOut.ts";
 import { begin } from "./whole.ts";
 
-export type PostgresClusterArgs = ClusterArgs | SpecArgs;
+export type PostgresClusterArgs = ClusterArgs;
 
 export interface PostgresCluster extends Outputs {}
 
@@ -34,7 +34,10 @@ export class PostgresCluster extends pulumi.ComponentResource {
     return new PostgresCluster(spec.stack, { spec }, options);
   }
 
-  constructor(name: string, args: PostgresClusterArgs, options: pulumi.ComponentResourceOptions = {}) {
+  constructor(name: string, args: PostgresClusterArgs, options?: pulumi.ComponentResourceOptions);
+  /** @internal */
+  constructor(name: string, args: SpecArgs, options?: pulumi.ComponentResourceOptions);
+  constructor(name: string, args: ClusterArgs | SpecArgs, options: pulumi.ComponentResourceOptions = {}) {
     super("postgres-cluster:index:PostgresCluster", name, {}, options);
     const declared = declaredBy(name, args);
     this.outputs = isMocked() ? this.pretend(declared) : this.make(declared);

@@ -9,6 +9,7 @@ import { UserError } from "../core/userError.ts";
 import { engineOf } from "../place/cluster.ts";
 import type { Container } from "../place/container.ts";
 import { ThrowAwayContainer } from "../place/throwAway.ts";
+import { stackLabels } from "../toolchain/ownership.ts";
 import type { Prepared } from "../toolchain/prepare.ts";
 import { pulumi } from "../toolchain/stack.ts";
 import { type BackupsSpec, backupsVolume } from "./capability.ts";
@@ -47,7 +48,11 @@ export async function startErrand(restore: Restore, node?: NodePlan): Promise<Th
   const apart = node && isApart(backups, node);
   const dataVolume = apart ? undefined : node?.keeps.volume;
   const engine = engineOf(source, s3 && node ? node.host : backups!.host);
-  if (!apart) await engine.createVolume({ Name: dataVolume ?? backupsVolume(stack) });
+  if (!apart)
+    await engine.createVolume({
+      Name: dataVolume ?? backupsVolume(stack),
+      Labels: stackLabels(node ? plan.stack : stack),
+    });
   const errand = await ThrowAwayContainer.start(
     {
       stack: plan.stack,
@@ -81,7 +86,7 @@ export async function homeOf(restore: Restore, node: NodePlan): Promise<ThrowAwa
   const { source, plan, image } = restore;
   if (!isApart(source.backups, node)) return undefined;
   const engine = engineOf(plan, node.host);
-  await engine.createVolume({ Name: node.keeps.volume });
+  await engine.createVolume({ Name: node.keeps.volume, Labels: stackLabels(plan.stack) });
   const place = { stack: plan.stack, purpose: "home", image, volumes: { [volume]: node.keeps.volume } };
   return ThrowAwayContainer.start(place, engine);
 }

@@ -11,11 +11,12 @@ import { followingDatabases } from "../importing/follow.ts";
 import { dataVolumes } from "../nodes/volumes.ts";
 import { enginesOf, silentHosts, visitorsOf } from "../place/cluster.ts";
 import { forgetData } from "../toolchain/dataRecord.ts";
+import { refuseOtherProject } from "../toolchain/ownership.ts";
 import { type Prepared, prepare } from "../toolchain/prepare.ts";
 import { createProgress } from "../toolchain/run.ts";
 import { refuseOtherEngine } from "../toolchain/sameEngine.ts";
 import { dropLostSecrets, ensureStack, explainFailure, stackStateFile } from "../toolchain/stack.ts";
-import { readStackState } from "../toolchain/state.ts";
+import { findStackState, readStackState } from "../toolchain/state.ts";
 import { isInteractive, runPulumi } from "./pulumi.ts";
 
 export interface DestroyOptions {
@@ -32,6 +33,9 @@ export interface DestroyOptions {
 export async function destroy({ stack, yes, deleteData, forget, rest }: DestroyOptions): Promise<number> {
   const prepared = await prepare({ pulumi: true, docker: "answers" });
   const plan = planCluster(await loadSpecFromFile(prepared.project, stack));
+  // A stack that the backend lacks, or can't read, is dealt with below.
+  const state = await findStackState(prepared, stack).catch(() => undefined);
+  await refuseOtherProject(stack, { hosts: plan.hosts, resources: state?.resources });
   await refuseSilent(plan);
   const engines = await enginesOf(plan);
   const ask = !yes && isInteractive();

@@ -1,115 +1,193 @@
 import { spawn } from "node:child_process";
-import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
-import { parse } from "yaml";
+import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { appendFileSync, copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { createServer } from "node:net";
+import { basename, dirname, join, matchesGlob, relative, resolve } from "node:path";
+import { parseDocument } from "yaml";
 import packageJson from "../../package.json" with { type: "json" };
-import { isInstalled, run } from "../core/command.ts";
+import { parseStackFile } from "../core/read/fromFile.ts";
+import { validateSpec } from "../core/read/validate.ts";
 import { projectName, stackConfigPath } from "../core/spec.ts";
 import { UserError } from "../core/userError.ts";
 import { modules } from "../toolchain/compileCache.mjs";
+import { dockerEnv, findDockerHost } from "../toolchain/engine.ts";
 import { newestPostgres } from "../toolchain/newestPostgres.ts";
+import { ownersOnDocker, projectId } from "../toolchain/ownership.ts";
 import { ifThere } from "../toolchain/project.ts";
-import { commonProgramText, programText } from "./programText.ts";
+import { callerPulumiHome } from "../toolchain/pulumi.ts";
+import { findBackend, stackStateFile } from "../toolchain/stack.ts";
+import { packageText, programFile, programText, projectText, stackText } from "./scaffold.ts";
 import { inCharge } from "./signals.ts";
 
-/**
- * All that a folder needs besides the package. Nothing here follows from its version, so nothing has to be merged later. `postgres`: its
- * version. At the end, the program's name, and what it says.
- */
-const files = (
-  stack: string,
-  postgres: number,
-  [name, text]: readonly [string, string],
-): Readonly<Record<string, string>> => ({
-  "Pulumi.yaml": `name: ${projectName}
-description: PostgreSQL, replicated
-main: ${name}
-stackConfigDir: configs
-options:
-  refresh: always # a container that is gone shows only when Pulumi looks
-runtime:
-  name: nodejs
-  options:
-    typescript: false # Node runs it as it is
-    packagemanager: npm
-    nodeargs: --import=postgres-cluster/start
-`,
-  [name]: text,
-  [stackConfigPath(stack)]: `config:
-  postgres-cluster:postgres: ${postgres}
-  postgres-cluster:mode: quorum # a commit is acknowledged once a standby has it, too
-  postgres-cluster:port: 5442 # always leads to the primary; 5443 to any healthy standby
-  postgres-cluster:nodes:
-    - name: pg-1
-    - name: pg-2
-    - name: pg-3
-  postgres-cluster:parameters:
-    max_connections: 200
-`,
-  "package.json": `${JSON.stringify({ private: true, type: "module" }, null, 2)}\n`,
-});
+export interface InitOptions {
+  /** Where the user is. */
+  readonly here: string;
+  readonly stack: string;
+  /** Those that get an npm script. */
+  readonly commands: readonly string[];
+}
 
-const ignored = ["node_modules", ".pulumi-home", ".pulumi-state", ".postgres-cluster"];
-const ignoredText = "# Pulumi's state and this folder's passphrase: keep them elsewhere as well";
+const say = (line: string) => void process.stderr.write(`${line}\n`);
+const read = (...path: string[]) => ifThere(() => readFileSync(join(...path), "utf8"));
 
-/**
- * Makes a folder from which a cluster can be brought up. Leaves every file as it is that is there already, so it may be that of an
- * application.
- */
-export async function init(folder: string, stack: string): Promise<number> {
-  if (!isInstalled) throw new UserError(`This is a clone, which has all that it needs: ${run("up")} --stack quorum`);
-  const read = (path: string) => ifThere(() => readFileSync(join(folder, path), "utf8"));
-  const project = parse(read("Pulumi.yaml") ?? `name: ${projectName}`);
-  if (project?.name !== projectName) throw new UserError(otherProgram);
-  ignoreSecrets(folder, read(".gitignore"));
-  const postgres = await newestPostgres();
-  for (const [path, text] of Object.entries(files(stack, postgres, programFor(read, project.main)))) {
+/** Makes a project from which a cluster can be brought up, or adds a stack to one. Overwrites no file, and can be run again. */
+export async function init({ here, stack, commands }: InitOptions): Promise<number> {
+  const folder = chooseFolder(here);
+  const shown = (path: string) => relative(here, join(folder, path));
+  const isNew = !isProject(folder);
+  const stackFile = stackText(await newestPostgres(), await freePorts());
+  validateSpec(parseStackFile(stack, stackFile)); // the stack's name
+  if (!dependsOnUs(folder)) refuseWorkspace(folder);
+  if (read(folder, stackConfigPath(stack)) === undefined) await refuseTaken(folder, stack);
+
+  const name =
+    basename(here)
+      .toLowerCase()
+      .replaceAll(/[^a-z0-9]+/g, "-")
+      .replace(/^-/, "") || "project";
+  const files = {
+    "Pulumi.yaml": projectText(`${name}-${randomBytes(4).toString("hex")}`),
+    // A project of an earlier version has its program under another name.
+    ...((isNew || projectId(folder) !== undefined) && { [programFile]: programText }),
+    [stackConfigPath(stack)]: stackFile,
+    "package.json": packageText(commands),
+  };
+  for (const [path, text] of Object.entries(files)) {
     const file = join(folder, path);
     const isThere = existsSync(file);
-    process.stderr.write(`${isThere ? "kept" : "made"} ${path}\n`);
+    say(`${isThere ? "kept" : "made"} ${shown(path)}`);
     if (isThere) continue;
     mkdirSync(dirname(file), { recursive: true });
     writeFileSync(file, text);
   }
-  const { dependencies, devDependencies } = JSON.parse(read("package.json")!);
-  if (!(packageJson.name in { ...dependencies, ...devDependencies })) {
-    const code = await inCharge(
-      spawn("npm", ["install", "--no-audit", "--no-fund", source()], { cwd: folder, stdio: ["ignore", 2, 2] }),
-    );
+  say(`${ignoreSecrets(folder)} ${shown(".gitignore")}`);
+  if (!dependsOnUs(folder)) {
+    const code = await install(folder);
     if (code !== 0) return code;
   }
-  process.stdout.write(`Next: ${run("up")} --stack ${stack}\n`);
+  if (folder !== here && existsSync(join(here, "Dockerfile"))) {
+    say(
+      `Add the line "${shown(".")}" to .dockerignore: otherwise \`COPY . .\` puts the cluster's passphrase into your image.`,
+    );
+  }
+  const hasScript = JSON.parse(read(folder, "package.json")!).scripts?.up?.includes(packageJson.name);
+  const up = hasScript ? "npm run up --" : `npx ${packageJson.name} up`;
+  process.stdout.write(`Next: ${folder === here ? "" : `cd ${shown(".")} && `}${up} --stack ${stack}\n`);
   return 0;
 }
 
-const otherProgram = `Pulumi.yaml is that of another program. Nothing was changed. Run this in a folder of its own, or have your program make the cluster: npm install ${packageJson.name}, and new PostgresCluster(…)`;
+const isProject = (folder: string): boolean =>
+  parseDocument(read(folder, "Pulumi.yaml") ?? "").get("name") === projectName;
+
+function dependsOnUs(folder: string): boolean {
+  const { dependencies, devDependencies } = readPackage(folder);
+  return packageJson.name in { ...dependencies, ...devDependencies };
+}
+
+/** npm accepts a byte order mark. */
+function readPackage(folder: string) {
+  try {
+    return JSON.parse(read(folder, "package.json")?.replace(/^\uFEFF/, "") ?? "{}");
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) throw error;
+    throw new UserError(`${join(folder, "package.json")} is not valid JSON: ${error.message}. Nothing was changed.`);
+  }
+}
 
 /**
- * Pulumi loads a program as the package.json beside it says, and an application may have an index.ts of its own. `present`: which
- * one an earlier run has chosen.
+ * An application keeps its package.json to itself: beside its dependencies, ours would change its Node and clash with its TypeScript.
+ * The exception is a user who has installed this package there.
  */
-function programFor(read: (path: string) => string | undefined, present?: string): [name: string, text: string] {
-  const isModule = JSON.parse(read("package.json") ?? '{ "type": "module" }').type === "module";
-  const free = read("index.ts") === undefined ? "index.ts" : "postgres-cluster.ts";
-  if (isModule) return [present ?? free, programText(packageJson.name)];
-  return [present ?? "postgres-cluster.cjs", commonProgramText(packageJson.name)];
+function chooseFolder(here: string): string {
+  if (isProject(here)) return here;
+  const isOtherProgram = existsSync(join(here, "Pulumi.yaml"));
+  if (!isOtherProgram && (!existsSync(join(here, "package.json")) || dependsOnUs(here))) return here;
+  const folder = join(here, packageJson.name);
+  if (isProject(folder) || !ifThere(() => readdirSync(folder))?.length) return folder;
+  throw new UserError(
+    `${folder} exists, and has other files. Nothing was changed. Make an empty folder, and run init there.`,
+  );
 }
 
-/** Else the next commit would hold the folder's passphrase. */
-function ignoreSecrets(folder: string, present: string | undefined): void {
+/** npm would install a workspace's dependencies into the application's node_modules, and write them to its lock file. */
+function refuseWorkspace(folder: string): void {
+  for (let root = dirname(folder); root !== dirname(root); root = dirname(root)) {
+    const { workspaces = [] } = readPackage(root);
+    const patterns: readonly string[] = workspaces.packages ?? workspaces;
+    const path = relative(root, folder);
+    const matches = (pattern: string) => matchesGlob(path, pattern.replace(/^!?(\.\/)?/, "").replace(/\/$/, ""));
+    if (patterns.findLast(matches)?.startsWith("!") !== false) continue;
+    throw new UserError(
+      `${folder} would be an npm workspace of ${root}, and change that application's dependencies. Nothing was changed. Add "!${path}" to the end of \`workspaces\` in its package.json, or run init in an empty folder elsewhere.`,
+    );
+  }
+}
+
+/** Every command refuses the stack of another project; this says so before any file has that name. */
+async function refuseTaken(folder: string, stack: string): Promise<void> {
+  const backend = findBackend(folder, process.env, [callerPulumiHome(folder, process.env)]);
+  const url = backend.url.replace(/\?.*/, "");
+  if (backend.chosenBy !== "default") say(`Pulumi's state will be in ${url}, as ${backend.chosenBy} says.`);
+  Object.assign(process.env, dockerEnv(findDockerHost(process.env)));
+  const owners = await ownersOnDocker(stack, [{}]);
+  // In a project that exists, they may be its own, of which only the file was deleted.
+  if (isProject(folder) && owners.includes(projectId(folder))) return;
+  const where = owners.length > 0 ? "on this Docker Engine" : stackStateFile(backend, stack) && `in ${url}`;
+  if (where) {
+    throw new UserError(
+      `There is already a stack ${stack} ${where}. Nothing was changed. Choose another name: init --stack NAME`,
+    );
+  }
+}
+
+/** The first two neighbouring ports from 5442 on that no program on this machine listens on. */
+async function freePorts(): Promise<number> {
+  const isFree = async (port: number) => {
+    const server = createServer().listen(port, "127.0.0.1");
+    return once(server, "listening").then(
+      () => once(server.close(), "close").then(() => true),
+      () => false,
+    );
+  };
+  for (let port = 5442; port < 6000; port += 10) {
+    if ((await isFree(port)) && (await isFree(port + 1))) return port;
+  }
+  return 5442; // `up` then names the port that is taken
+}
+
+const ignored = ["node_modules", ".pulumi-home", ".pulumi-state", ".postgres-cluster"];
+const ignoredText = "# Pulumi's state and this folder's passphrase: keep them elsewhere as well";
+
+/** Otherwise the next commit would hold the folder's passphrase. Returns what became of .gitignore. */
+function ignoreSecrets(folder: string): "made" | "extended" | "kept" {
+  const present = read(folder, ".gitignore");
   const lines = (present ?? "").split("\n").map((line) => line.trim().replaceAll(/^\/|\/$/g, ""));
   const missing = ignored.filter((each) => !lines.includes(each));
-  process.stderr.write(`${present === undefined ? "made" : missing.length > 0 ? "extended" : "kept"} .gitignore\n`);
-  if (missing.length === 0) return;
+  if (missing.length === 0) return "kept";
   const gap = present && !present.endsWith("\n") ? "\n" : "";
-  appendFileSync(join(folder, ".gitignore"), `${gap}${ignoredText}\n${missing.join("\n")}\n`);
+  const reports = present === undefined ? "# What drills write\n/reports\n" : "";
+  appendFileSync(join(folder, ".gitignore"), `${gap}${ignoredText}\n${missing.join("\n")}\n${reports}`);
+  return present === undefined ? "made" : "extended";
 }
 
-/** Where this package was installed from: what \`npx\` was given, or else the registry. */
-function source(): string {
+/** Installs the package that `npx` was given, so that `npm ci` works in every checkout of the project. Returns npm's exit code. */
+function install(folder: string): Promise<number> {
   const { name, version } = packageJson;
-  const { dependencies = {} } = JSON.parse(readFileSync(join(dirname(modules), "package.json"), "utf8"));
-  const given: string | undefined = dependencies[name];
-  if (given === undefined || /^[\d^~]/.test(given)) return `${name}@^${version}`;
-  return given.startsWith("file:") ? join(dirname(modules), given.slice("file:".length)) : given;
+  const cache = dirname(modules);
+  let source: string = readPackage(cache).dependencies?.[name] ?? version;
+  if (/^[\d^~]/.test(source)) source = `${name}@^${version}`;
+  else if (source.startsWith("file:")) {
+    const packed = resolve(cache, source.slice("file:".length));
+    source = `./${basename(packed)}`;
+    if (packed !== resolve(folder, source)) copyFileSync(packed, join(folder, source));
+  } else {
+    // npm 12 refuses both kinds of address unless it is told otherwise.
+    const kind = /^https?:.*\.(tgz|tar\.gz)$/.test(source) ? "remote" : "git";
+    if (!read(folder, ".npmrc")?.includes(`allow-${kind}`))
+      appendFileSync(join(folder, ".npmrc"), `\nallow-${kind}=root\n`);
+  }
+  const options = ["--no-audit", "--no-fund", "--loglevel=error"];
+  say(`Installing ${source} (npm install) …`);
+  return inCharge(spawn("npm", ["install", ...options, source], { cwd: folder, stdio: ["ignore", 2, 2] }));
 }

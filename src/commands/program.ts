@@ -57,13 +57,14 @@ function createProgram(done: (exitCode: number) => void): Command {
   if (isInstalled) {
     verb(
       "init",
-      "Make a folder's files: a stack, a program of a few lines, and what Pulumi needs.",
+      "Make a project with a stack: here, or beside an application's package.json in the subfolder postgres-cluster.",
       "0 done; 1 an error.",
     )
       .option("-s, --stack <name>", "the name of its first stack", "quorum")
       .action(async ({ stack }) => {
         const { init } = await import("./init.ts");
-        done(await init(process.cwd(), stack));
+        const commands = program.commands.map((each) => each.name());
+        done(await init({ here: process.cwd(), stack, commands }));
       });
   }
   pulumiVerb(
@@ -75,7 +76,16 @@ function createProgram(done: (exitCode: number) => void): Command {
     .addOption(allowDataLoss)
     .action(async ({ stack, yes, allowDataLoss }, command: Command) => {
       const { up } = await import("./up.ts");
-      done(await up({ stack: await requireStack(stack), yes, allowDataLoss, rest: command.args }));
+      const code = await up({ stack: await requireStack(stack), yes, allowDataLoss, rest: command.args });
+      // With further options for Pulumi, such as --target or --json, the cluster may be incomplete, or a program reads the output.
+      if (code === 0 && command.args.length === 0) {
+        const [{ howToConnect }, { clusterPlan }] = await Promise.all([
+          import("./howToConnect.ts"),
+          import("./clusterPlan.ts"),
+        ]);
+        process.stdout.write(howToConnect(await clusterPlan(stack)));
+      }
+      done(code);
     });
   pulumiVerb("preview", "preview", "Show what `up` would change, and what that costs.", ", or `up` would refuse")
     .option("--against <revision>", "compare the stack files with a git revision; needs no Docker, state or passphrase")

@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
 import { mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { parseDocument } from "yaml";
 import { isInstalled } from "../core/command.ts";
 import { type ClusterSpec, stackConfigPath } from "../core/spec.ts";
 import { toBeRenewed } from "../entrance/certificates.ts";
@@ -8,7 +9,7 @@ import { hashSchema } from "../logical/schemaFiles.ts";
 import { ifThere, packageDir, privateDir, projectDir } from "../toolchain/project.ts";
 import { replaceFile } from "../toolchain/stack.ts";
 import type { RecordedResource } from "../toolchain/state.ts";
-import { programText } from "./programText.ts";
+import { indexText, programFile, programText } from "./scaffold.ts";
 
 /** Of this code, what Pulumi's program consists of. */
 const folders = ["components", "src"];
@@ -20,7 +21,9 @@ const folders = ["components", "src"];
 export function hashOfAll(spec: ClusterSpec, resources: readonly RecordedResource[]): string | undefined {
   const read = (path: string) => ifThere(() => readFileSync(join(projectDir, path), "utf8"));
   const installed = read("node_modules/.package-lock.json");
-  const isOurs = read("index.ts") === programText(isInstalled ? "postgres-cluster" : "./components/postgresCluster.ts");
+  const main = String(parseDocument(read("Pulumi.yaml") ?? "").get("main"));
+  const index = indexText(isInstalled ? "postgres-cluster" : "./components/postgresCluster.ts");
+  const isOurs = main === programFile ? read(main) === programText : main === "index.ts" && read(main) === index;
   if (!isOurs || installed === undefined || toBeRenewed(resources).length > 0) return undefined;
   const hash = createHash("sha256");
   const add = (...parts: readonly unknown[]) => hash.update(`${JSON.stringify(parts)}\n`);

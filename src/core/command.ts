@@ -1,11 +1,21 @@
+import { existsSync, readFileSync } from "node:fs";
+
 /** Whether this is a package that somebody installed, and no clone. */
 export const isInstalled = import.meta.dirname.includes("/node_modules/");
 
 /** A command as its user types it; options follow. */
 export function run(verb: string): string {
-  if (isInstalled) return `npx postgres-cluster ${verb}`;
+  if (isInstalled && !hasScript(verb)) return `npx postgres-cluster ${verb}`;
   // The output of these two is read by a shell, so npm must not add its own lines.
   return ["env", "url"].includes(verb) ? `npm run --silent ${verb} --` : `npm run ${verb} --`;
+}
+
+/** Whether the package.json beside this installation has the script that `init` writes for a command. */
+function hasScript(verb: string): boolean {
+  const file = `${import.meta.dirname.split("/node_modules/")[0]}/package.json`;
+  return (
+    existsSync(file) && readFileSync(file, "utf8").includes(`"exec postgres-cluster ${verb === "VERB" ? "up" : verb}"`)
+  );
 }
 
 /** The same without options. */

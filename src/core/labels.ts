@@ -1,6 +1,8 @@
 /** Labels by which commands and people find a cluster's objects. */
 export const labels = {
   stack: "postgres-cluster.stack",
+  /** The `projectId` in Pulumi.yaml, where there is one. */
+  project: "postgres-cluster.project",
   node: "postgres-cluster.node",
   /** A temporary container, created by a command and removed when it ends. */
   throwAway: "postgres-cluster.throw-away",

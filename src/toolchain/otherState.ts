@@ -5,7 +5,7 @@ import { run } from "../core/command.ts";
 import { type ClusterPlan, type ContainerPlan, dockerAt } from "../core/plan.ts";
 import { UserError } from "../core/userError.ts";
 import { engineOf, enginesOf, silentHosts } from "../place/cluster.ts";
-import { compareWithState } from "./recover.ts";
+import { anotherProjects, compareWithState } from "./recover.ts";
 import { wayOut } from "./stack.ts";
 import type { RecordedResource, StackState } from "./state.ts";
 
@@ -18,6 +18,7 @@ export async function refuseStrange(plan: ClusterPlan, state: StackState, isInPr
   if (knowsSome || strangers.length === 0) return;
   const lines = [
     `${plan.stack} has containers that Pulumi's state does not know: ${strangers.toSorted().join(", ")}. Nothing was changed.`,
+    ...(isInProgram ? [] : [anotherProjects(plan.stack)]),
     "Their state is elsewhere, or it was lost. PULUMI_BACKEND_URL or `pulumi login` choose where it is looked for.",
   ];
   throw new UserError([...lines, ...(isInProgram ? await wayOutByHand(plan) : wayOut(plan.stack))].join("\n"));

@@ -1,8 +1,12 @@
-import { mkdirSync } from "node:fs";
-import { delimiter, dirname } from "node:path";
+import { existsSync, mkdirSync } from "node:fs";
+import { createRequire } from "node:module";
+import { delimiter, dirname, join } from "node:path";
+import { isInstalled } from "../core/command.ts";
+import type { HostSpec } from "../core/spec.ts";
+import { UserError } from "../core/userError.ts";
 import { provideCaFile } from "../entrance/caFile.ts";
 import { askEngine, type DockerHost, dockerEnv, findDockerHost, findEngine, installEngine } from "./engine.ts";
-import { projectDir, pulumiVersion } from "./project.ts";
+import { packageDir, projectDir, pulumiVersion } from "./project.ts";
 import { callerPulumiHome, choosePulumi, gatherPulumiFacts, type PulumiToolchain } from "./pulumi.ts";
 import { createProgress, duration, type Progress, together } from "./run.ts";
 import {
@@ -49,6 +53,7 @@ export async function prepare(
   const dockerHost = findDockerHost(callerEnv);
   const dockerExports = dockerEnv(dockerHost);
   Object.assign(process.env, dockerExports); // Docker clients read it when created
+  if (wanted.docker === "install" || (wanted.pulumi && !wanted.docker)) refuseHiddenSdk(project);
   const needs = await spareEngine(wanted, project);
   const { docker, pulumi } = await install(needs, project, callerEnv, dockerHost, progress);
   if (docker !== undefined) said.push(`Docker ${docker}`);
@@ -75,6 +80,11 @@ export async function prepare(
   if (needs.stack !== undefined) await ensureStack(prepared, needs.stack, progress);
   const cluster = needs.stack ?? needs.cluster;
   const state = cluster === undefined ? undefined : await findStackState(prepared, cluster);
+  if (cluster !== undefined) {
+    const { refuseOtherProject } = await import("./ownership.ts");
+    const hosts = wanted.docker && (await hostsOf(project, cluster));
+    await refuseOtherProject(cluster, { hosts, resources: state?.resources }, project);
+  }
   if (cluster !== undefined && state !== undefined) {
     const { refuseOtherEngine } = await import("./sameEngine.ts");
     await refuseOtherEngine(prepared, cluster, state.resources); // before anything is made there
@@ -88,6 +98,29 @@ export async function prepare(
   if (said.length > 0 && !needs.quiet)
     progress.note(`${said.join(" · ")} · ready in ${duration(performance.now() - start)}`);
   return prepared;
+}
+
+/** Those of the stack's file; otherwise, or if the file has a mistake, the Engine in use. */
+async function hostsOf(project: string, stack: string): Promise<readonly Pick<HostSpec, "docker">[]> {
+  if (!stacksIn(project).includes(stack) || !readStackConfig(project, stack).hasHosts) return [{}];
+  const { loadSpecFromFile } = await import("../core/read/fromFile.ts");
+  return loadSpecFromFile(project, stack).then(
+    ({ hosts }) => hosts,
+    (error) => (error instanceof UserError ? [{}] : Promise.reject(error)),
+  );
+}
+
+/** Where the application's TypeScript is 7 or newer, npm hides Pulumi's SDK from Pulumi, which would advise `npm ci` in vain. */
+function refuseHiddenSdk(project: string): void {
+  if (!isInstalled || !existsSync(join(packageDir, "..", "node_modules", "@pulumi", "pulumi"))) return;
+  try {
+    createRequire(join(project, "package.json")).resolve("@pulumi/pulumi/cmd/run");
+  } catch (error) {
+    throw new UserError(
+      "Pulumi's SDK does not accept the TypeScript of this folder's package.json, so npm has installed it where Pulumi can't find it. Run: npm install --save-dev typescript@6 && npm dedupe",
+      { cause: error },
+    );
+  }
 }
 
 /** A cluster that names its hosts needs no Engine on this machine, and uses one that is there. */

@@ -1,5 +1,6 @@
 import type Docker from "dockerode";
 import { labels } from "../core/labels.ts";
+import { stackConfigPath } from "../core/spec.ts";
 import { UserError } from "../core/userError.ts";
 import { releaseStaleLocks } from "./locks.ts";
 import { createProgress, type Progress, runCommand } from "./run.ts";
@@ -149,12 +150,17 @@ export async function refuseUnknown(
   throw new UserError(
     [
       `Pulumi's state does not know what stack ${stack} has on Docker: ${names.join(", ")}. Nothing was changed.`,
-      `The state is elsewhere, or it was lost. Here it is looked for in ${backend.url.replace(/\?.*/, "")}; another checkout has its`,
-      "own, and PULUMI_BACKEND_URL or `pulumi login` choose another one.",
+      anotherProjects(stack),
+      `Otherwise the state is elsewhere, or it was lost. Here it is looked for in ${backend.url.replace(/\?.*/, "")}; another checkout`,
+      "has its own, and PULUMI_BACKEND_URL or `pulumi login` choose another one.",
       ...wayOut(stack),
     ].join("\n"),
   );
 }
+
+/** Projects without a `projectId` can't be told apart, so the user has to. */
+export const anotherProjects = (stack: string): string =>
+  `If that is another project's cluster, leave it alone: rename ${stackConfigPath(stack)}, choose another \`port\` in it, and use the new name as --stack.`;
 
 /**
  * Removes the stack's containers, its networks, the volumes named, and its state, which need not be readable: the way

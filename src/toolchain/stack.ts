@@ -263,15 +263,24 @@ function saltOfState(stateFile: string): string | undefined {
   return provider?.type === "passphrase" ? provider.state?.salt : undefined;
 }
 
-/** With this salt as the text's last line or, if it is a single mapping in braces (JSON is YAML), as its last entry. */
+/**
+ * With this salt in the line that has one, or else above the first key, so that what a user appends to the file still belongs to `config`.
+ * If the text is a single mapping in braces (JSON is YAML), as its last entry.
+ */
 export function withSalt(text: string, salt: string): string {
   const document = parseDocument(text);
   if (isMap(document.contents) && document.contents.flow) {
     document.set("encryptionsalt", salt);
     return document.toString();
   }
-  const others = text.replace(/^encryptionsalt:.*\n?/m, "");
-  return `${others}${others === "" || others.endsWith("\n") ? "" : "\n"}encryptionsalt: ${salt}\n`;
+  const line = `encryptionsalt: ${salt}`;
+  if (/^encryptionsalt:/m.test(text)) return text.replace(/^encryptionsalt:[^\r\n]*/m, line);
+  const newline = text.includes("\r\n") ? "\r\n" : "\n";
+  const first = isMap(document.contents) ? document.contents.range[0] : undefined;
+  if (first === undefined) return `${text}${text === "" || text.endsWith("\n") ? "" : newline}${line}${newline}`;
+  // All keys of a mapping have the same indentation.
+  const indentation = /[ ]*$/.exec(text.slice(0, first))![0];
+  return `${text.slice(0, first)}${line}${newline}${indentation}${text.slice(first)}`;
 }
 
 /** Atomic: concurrent readers, and anyone after a crash, see either the old text or the new one. */

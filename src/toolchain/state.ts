@@ -25,6 +25,7 @@ export interface RecordedResource {
   readonly inputs?: {
     readonly name?: string;
     readonly host?: string;
+    readonly labels?: readonly { readonly label: string; readonly value: string }[];
     readonly environment?: Readonly<Record<string, string>>;
   };
 }

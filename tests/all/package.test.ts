@@ -1,6 +1,5 @@
-import { execFile, spawn } from "node:child_process";
-import { once } from "node:events";
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { execFile } from "node:child_process";
+import { cpSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -8,6 +7,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { until } from "../../src/place/until.ts";
 import { projectDir } from "../../src/toolchain/project.ts";
 import { freePorts } from "../integration/support/cluster.ts";
+import { Folder } from "../integration/support/folder.ts";
 
 /** The npm package, outside of the checkout, as its users have it. */
 
@@ -19,77 +19,153 @@ beforeAll(async () => {
 });
 afterAll(() => rmSync(packed, { recursive: true }));
 
-/** An empty folder, and a name with which everything begins that is made from there. */
-class Folder implements AsyncDisposable {
-  readonly name = `itp${Math.random().toString(36).slice(2, 8)}`;
-  readonly path = mkdtempSync(join(tmpdir(), `postgres-cluster-${this.name}-`));
-  private readonly reaper = spawn(
-    process.execPath,
-    [join(import.meta.dirname, "../integration/support/reaper.ts"), this.name, this.path],
-    { detached: true, stdio: ["pipe", "ignore", "inherit"] },
-  );
-
-  /** In a shell of somebody who knows nothing of this checkout. */
-  async shell(script: string): Promise<string> {
-    const PATH = process.env.PATH!.split(":").filter((folder) => !folder.startsWith(projectDir));
-    const { HOME, DOCKER_HOST } = process.env;
-    const env = { HOME, ...(DOCKER_HOST && { DOCKER_HOST }), PATH: PATH.join(":") };
-    const options = { cwd: this.path, env, maxBuffer: 2 ** 26 };
-    try {
-      return (await promisify(execFile)("bash", ["-ec", script], options)).stdout;
-    } catch (error) {
-      const { message, stdout, stderr } = error as Error & { stdout: string; stderr: string };
-      throw new Error(`${message}\n${stdout}\n${stderr}`);
-    }
-  }
-
-  edit(file: string, ...changes: readonly (readonly [from: string, to: string])[]): void {
-    const path = join(this.path, file);
-    let text = readFileSync(path, "utf8");
-    for (const [from, to] of changes) {
-      expect(text).toContain(from);
-      text = text.replaceAll(from, to);
-    }
-    writeFileSync(path, text);
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    this.reaper.stdin.end();
-    const [code] = await once(this.reaper, "exit");
-    if (code !== 0) throw new Error(`something of ${this.name} is left behind`);
-  }
-}
+const init = (stack: string) => `npx --yes --package='${tarball}' postgres-cluster init --stack ${stack}`;
 
 test("two commands lead from an empty folder to a verified cluster, and plain pulumi works there", async () => {
   await using folder = new Folder();
   const { name } = folder;
-  await folder.shell(`npx --yes --package='${tarball}' postgres-cluster init --stack ${name}`);
-  folder.edit(`configs/Pulumi.${name}.yaml`, ["5442", String(await freePorts())]);
-  expect(await folder.shell(`npx postgres-cluster up --stack ${name}`)).toContain("replication works");
+  expect(await folder.shell(init(name))).toBe(`Next: npm run up -- --stack ${name}\n`);
+  await choosePort(folder, ".");
+  expect(await folder.shell(`npm run up -- --stack ${name}`)).toMatch(/replication works.*npm run psql -- --stack/s);
+  expect(await folder.shell(`npx postgres-cluster up --stack ${name}`)).toContain("Nothing was edited");
   expect(await folder.shell(`npx postgres-cluster preview --stack ${name}`)).toContain("nothing changes");
-  const plain = `eval "$(npx postgres-cluster env --stack ${name})"; pulumi up --yes --skip-preview --stack ${name}`;
+  expect(await folder.shell(`npx postgres-cluster psql --stack ${name} -- -Atc 'select user'`)).toBe("app\n");
+  const plain = `eval "$(npm run --silent env -- --stack ${name})"; pulumi up --yes --skip-preview --stack ${name}`;
   expect(await folder.shell(plain)).toMatch(/\d+ unchanged/);
-  expect(await folder.shell(`npx postgres-cluster init --stack ${name} 2>&1`)).toContain("kept index.ts");
+  expect(await folder.shell(`npx postgres-cluster init --stack ${name} 2>&1`)).not.toContain("made");
 });
 
-test("installed from git, it is compiled, and needs no folder of its own", async () => {
+/** Other tests run at the same time, so the port that `init` has found free may not stay so. */
+async function choosePort(folder: Folder, project: string): Promise<void> {
+  const file = `${project}/configs/Pulumi.${folder.name}.yaml`;
+  await folder.shell(`sed -i -e 's/:port: [0-9]*/:port: ${await freePorts()}/' -e /pg-3/d ${file}`);
+}
+
+test("init changes nothing of an application with the newest TypeScript, and its cluster is safe from a second project", async () => {
   await using folder = new Folder();
   const { name } = folder;
-  await folder.shell(`npm init --yes; npm install --no-audit 'git+file://${projectDir}'`);
-  expect(await folder.shell("npx postgres-cluster --help")).toContain("npx postgres-cluster VERB");
-  for (const type of ["commonjs", "module"]) {
-    // An application, which is no module, or has an index.ts of its own.
-    await folder.shell(
-      `rm -f Pulumi.yaml; npm pkg set type=${type}; echo 'throw "ran the shop"' > index.ts; printf dist > .gitignore`,
+  await folder.shell("mkdir shop blog state");
+  const compilerOptions = { strict: true, allowJs: true, checkJs: true, outDir: "dist" };
+  folder.write({
+    "shop/package.json": { type: "module", scripts: { start: "node --version", build: "tsc --listFiles" } },
+    "shop/tsconfig.json": { compilerOptions, include: ["**/*"] },
+    "shop/index.ts": "export const shop = 1;\n",
+  });
+  await folder.shell("cd shop; npm install --save-dev typescript@7");
+  const application = () =>
+    folder.shell(
+      `cd shop; npm start; npm run build; find . -path ./postgres-cluster -prune -o -type f -exec sha256sum {} + | sort`,
     );
-    await folder.shell(`npx postgres-cluster init --stack ${name}`);
-    expect(await folder.shell("cat .gitignore")).toMatch(/^dist\n.*^\.postgres-cluster$/ms);
-    const preview = `eval "$(npx postgres-cluster env --stack ${name})"; pulumi preview --stack ${name}`;
-    expect(await folder.shell(preview)).toMatch(/\d+ to create/);
+  const before = await application();
+  const backend = `export PULUMI_BACKEND_URL=file://${folder.path}/state PULUMI_CONFIG_PASSPHRASE=shared`;
+  expect(await folder.shell(`${backend}; cd shop; ${init(name)}`)).toContain("cd postgres-cluster && npm run up");
+  // Before the first one has a cluster, the name is free.
+  await folder.shell(`${backend}; cd blog; ${init(name)}`);
+  await choosePort(folder, "shop/postgres-cluster");
+  const first = (command: string) =>
+    folder.shell(`${backend}; cd shop/postgres-cluster; npm run ${command} --stack ${name}`);
+  expect(await first("up --")).toContain("replication works");
+  expect(await application()).toBe(before);
+
+  const containers = () =>
+    folder.shell(
+      `docker ps --quiet --filter label=postgres-cluster.stack=${name} --filter label=postgres-cluster.node`,
+    );
+  const running = await containers();
+  const commands = [
+    "up --",
+    "destroy -- --forget --delete-data",
+    "switchover --",
+    "psql -- --superuser",
+    "restore -- --in-place",
+  ];
+  for (const [settings, where] of [
+    [backend, "in Pulumi's backend"],
+    [":", "on Docker"],
+  ]) {
+    for (const command of commands) {
+      const said = await folder.refusal(`${settings}; cd blog; npm run ${command} --stack ${name}`);
+      expect(said, command).toContain(`Stack ${name} ${where} belongs to another project`);
+    }
+    const plain = `${settings}; cd blog; eval "$(npm run --silent env)"; pulumi up --yes --skip-preview --stack ${name}`;
+    expect(await folder.refusal(plain)).toContain("belongs to another project");
   }
-  await folder.shell("git init -q; git add configs; git -c user.name=a -c user.email=a@example.com commit -qm first");
-  folder.edit(`configs/Pulumi.${name}.yaml`, ["max_connections: 200", "max_connections: 300"]);
-  expect(await folder.shell("npx postgres-cluster preview --against HEAD")).toContain("max_connections = 300");
+  expect(await folder.refusal(`mkdir wiki; cd wiki; ${init(name)}`)).toContain(
+    `already a stack ${name} on this Docker Engine`,
+  );
+  expect(await containers()).toBe(running);
+  // The data that `destroy` keeps is not for the second one to adopt.
+  await first("destroy --");
+  expect(await folder.refusal(`cd blog; npm run up -- --stack ${name}`)).toContain("belongs to another project");
+});
+
+test("init refuses a folder that npm would take for a workspace, and works as it advises", async () => {
+  await using folder = new Folder();
+  folder.write({ "package.json": { workspaces: ["*"] } });
+  expect(await folder.refusal(init(folder.name))).toContain('Add "!postgres-cluster"');
+  folder.write({ "package.json": { workspaces: ["*", "!postgres-cluster"] } });
+  await folder.shell(init(folder.name));
+  expect(await folder.shell("ls")).toBe("package.json\npostgres-cluster\n");
+});
+
+test.each([11, 12])("npm %i installs it from git, and again in a fresh checkout", async (version) => {
+  await using folder = new Folder();
+  const { name } = folder;
+  // npm 12 needs a newer Node than this machine may have.
+  await folder.shell(
+    `mkdir tools project; npm install --prefix tools npm@${version}; ln -s '${process.execPath}' tools/node_modules/.bin`,
+  );
+  const shell = (script: string) => folder.shell(`PATH=$PWD/tools/node_modules/.bin:$PATH; cd project; ${script}`);
+  expect(await shell("npm --version")).toMatch(`${version}.`);
+  await shell(`npx --yes --allow-git=all --package='git+file://${projectDir}' postgres-cluster init --stack ${name}`);
+  await shell(
+    "git init -q; git add -A; git -c user.name=a -c user.email=a@example.com commit -qm first; git clean -xfdq; npm ci",
+  );
+  folder.edit(`project/configs/Pulumi.${name}.yaml`, ["max_connections: 200", "max_connections: 300"]);
+  expect(await shell("npm run preview -- --against HEAD")).toContain("max_connections = 300");
+});
+
+test("a project that an earlier init has made in an application's folder keeps its cluster", async () => {
+  await using folder = new Folder();
+  const { name } = folder;
+  await folder.shell(`mkdir earlier shop; git -C '${projectDir}' archive 0ca4dfa1 | tar -x -C earlier
+    cd earlier; ln -s '${projectDir}/node_modules' .; npm pack`);
+  folder.write({ "shop/package.json": { type: "module" }, "shop/index.ts": 'throw "ran the shop";' });
+  const shell = (script: string) => folder.shell(`cd shop; ${script}`);
+  await shell(`npx --yes --package="$(echo "$PWD"/../earlier/*.tgz)" postgres-cluster init --stack ${name}`);
+  await choosePort(folder, "shop");
+  await shell(
+    `npx postgres-cluster up --stack ${name}; docker exec ${name}-pg-1 psql app -c 'create table kept as select 42'`,
+  );
+  await shell(`npm install '${tarball}'`);
+  expect(await shell(`npx postgres-cluster init --stack ${name} 2>&1`)).not.toContain("made");
+  expect(await shell(`npx postgres-cluster up --stack ${name}`)).toMatch(
+    /replication works.*npx postgres-cluster psql/s,
+  );
+  expect(await shell(`npx postgres-cluster psql --stack ${name} --superuser -- -Atc 'table kept'`)).toBe("42\n");
+});
+
+test("its types check without skipLibCheck under TypeScript 5, 6 and 7; where npm hides Pulumi's SDK, `up` says what to do", async () => {
+  await using folder = new Folder();
+  const { name } = folder;
+  const compilerOptions = { strict: true, module: "nodenext", target: "es2022", noEmit: true, types: ["node"] };
+  folder.write({
+    "package.json": { type: "module" },
+    "tsconfig.json": { compilerOptions, files: ["program.ts"] },
+    "program.ts": `import { PostgresCluster } from "postgres-cluster";
+      const orders = new PostgresCluster("orders", { mode: "async", nodes: [{ name: "pg-1" }] });
+      export const length = orders.connectionString.apply((text) => text.length);
+      // @ts-expect-error: there is no such mode
+      new PostgresCluster("other", { mode: "sync", nodes: [] });`,
+  });
+  await folder.shell(`npm install --save-dev typescript@7 @types/node@22; npm install '${tarball}'; npx tsc`);
+  await folder.shell(`npx postgres-cluster init --stack ${name}`);
+  const [, remedy] = /Run: (.*)/.exec(await folder.refusal(`npx postgres-cluster up --stack ${name}`))!;
+  await folder.shell(`${remedy}; npx tsc --version | grep 'Version 6'; npx tsc`);
+  const preview = `eval "$(npx postgres-cluster env --stack ${name})"; pulumi preview --stack ${name}`;
+  expect(await folder.shell(preview)).toMatch(/\d+ to create/);
+  // As in the projects that `pulumi new` makes.
+  await folder.shell("npm install --save-dev typescript@5; npx tsc; npx tsc --module commonjs --moduleResolution node");
 });
 
 test("a program of one's own: two clusters in a stack, and a container that uses one", async () => {

@@ -1,12 +1,12 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { programText } from "../../../src/commands/programText.ts";
+import { indexText } from "../../../src/commands/scaffold.ts";
 import { hashOfAll } from "../../../src/commands/settled.ts";
 import { loadSpecFromFile } from "../../../src/core/read/fromFile.ts";
 import { toBeRenewed } from "../../../src/entrance/certificates.ts";
 
 test("index.ts is what `init` writes: only then is known what Pulumi goes by", () => {
-  expect(readFileSync("index.ts", "utf8")).toBe(programText("./components/postgresCluster.ts"));
+  expect(readFileSync("index.ts", "utf8")).toBe(indexText("./components/postgresCluster.ts"));
 });
 
 test("whatever Pulumi goes by changes the hash", async () => {

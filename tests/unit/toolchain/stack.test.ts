@@ -118,10 +118,12 @@ describe("a stack's config file", () => {
   });
 
   test.each([
-    ["# mine\nconfig:\n\n  a:   {b: 1} # kept\n", "# mine\nconfig:\n\n  a:   {b: 1} # kept\nencryptionsalt: S\n"],
-    ["encryptionsalt: old\nconfig: {}", "config: {}\nencryptionsalt: S\n"],
+    ["# mine\nconfig:\n\n  a:   {b: 1} # kept\n", "# mine\nencryptionsalt: S\nconfig:\n\n  a:   {b: 1} # kept\n"],
+    ["encryptionsalt: old\nconfig: {}", "encryptionsalt: S\nconfig: {}"],
+    ["\uFEFFconfig: {}\r\n", "\uFEFFencryptionsalt: S\r\nconfig: {}\r\n"],
+    ["---\n  config: {}\n", "---\n  encryptionsalt: S\n  config: {}\n"],
     ["", "encryptionsalt: S\n"],
-  ])("gets a salt as one line at its end; every other byte stays (%j)", (text, expected) => {
+  ])("gets a salt as one line above its first key; every other byte stays (%j)", (text, expected) => {
     expect(withSalt(text, "S")).toBe(expected);
   });
 
@@ -203,7 +205,9 @@ test("a stack that is there keeps its salt, whatever version control brings", as
   for (const salt of ["", "encryptionsalt: another\n"]) {
     writeFileSync(file, `config: {}\n${salt}`);
     await ensureStack(prepared, "shop", createProgress());
-    expect(readFileSync(file, "utf8")).toBe("config: {}\nencryptionsalt: its own\n");
+    expect(readFileSync(file, "utf8")).toBe(
+      salt ? "config: {}\nencryptionsalt: its own\n" : "encryptionsalt: its own\nconfig: {}\n",
+    );
   }
   rmSync(folder, { recursive: true });
 });

@@ -1,0 +1,62 @@
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { expect } from "vitest";
+import { projectDir } from "../../../src/toolchain/project.ts";
+
+/** An empty folder, and a name with which everything begins that is made from there. */
+export class Folder implements AsyncDisposable {
+  readonly name = `itp${Math.random().toString(36).slice(2, 8)}`;
+  readonly path = mkdtempSync(join(tmpdir(), `postgres-cluster-${this.name}-`));
+  private readonly reaper = spawn(process.execPath, [join(import.meta.dirname, "reaper.ts"), this.name, this.path], {
+    detached: true,
+    stdio: ["pipe", "ignore", "inherit"],
+  });
+
+  /** In a shell of somebody who knows nothing of this checkout. */
+  async shell(script: string): Promise<string> {
+    const PATH = process.env.PATH!.split(":").filter((folder) => !folder.startsWith(projectDir));
+    const { HOME, DOCKER_HOST } = process.env;
+    const env = { HOME, ...(DOCKER_HOST && { DOCKER_HOST }), PATH: PATH.join(":") };
+    const options = { cwd: this.path, env, maxBuffer: 2 ** 26 };
+    try {
+      return (await promisify(execFile)("bash", ["-ec", script], options)).stdout;
+    } catch (error) {
+      const { message, stdout, stderr } = error as Error & { stdout: string; stderr: string };
+      throw new Error(`${message}\n${stdout}\n${stderr}`);
+    }
+  }
+
+  /** What a script that must fail has printed. */
+  refusal(script: string): Promise<string> {
+    return this.shell(script).then(
+      (said) => Promise.reject(new Error(`${script} did not fail:\n${said}`)),
+      ({ message }: Error) => message,
+    );
+  }
+
+  write(files: Readonly<Record<string, string | object>>): void {
+    for (const [name, text] of Object.entries(files)) {
+      writeFileSync(join(this.path, name), typeof text === "string" ? text : JSON.stringify(text));
+    }
+  }
+
+  edit(file: string, ...changes: readonly (readonly [from: string, to: string])[]): void {
+    const path = join(this.path, file);
+    let text = readFileSync(path, "utf8");
+    for (const [from, to] of changes) {
+      expect(text).toContain(from);
+      text = text.replaceAll(from, to);
+    }
+    writeFileSync(path, text);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.reaper.stdin.end();
+    const [code] = await once(this.reaper, "exit");
+    if (code !== 0) throw new Error(`something of ${this.name} is left behind`);
+  }
+}
