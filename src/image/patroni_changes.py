@@ -39,6 +39,7 @@ from rewind import FormerLead, note_forced_failover
 from role import PLAIN_SESSION, Role, ask_role, tell_role
 from roll_call import RollCall, declared
 from slot_copies import SlotCopies
+from slot_sync import SlotSync
 from steady import steady
 from tablespaces import with_folders
 from urllib3 import Timeout
@@ -307,6 +308,7 @@ def run_with_changes(run, patroni):
     let_go(patroni)
     FormerLead(patroni).apply()
     forget_removed_nodes(patroni)
+    SlotSync(patroni).apply(RestApiHandler)
     SlotCopies(patroni).apply()
     Departures(patroni.postgresql).apply()
     RecoveryConflicts(patroni).apply(RestApiHandler)

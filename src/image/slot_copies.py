@@ -1,8 +1,7 @@
 """A standby's copies of the slots from which subscribers and consumers of changes read.
 
-PostgreSQL makes a copy only when the slot's reader has come as far as that standby is. So a former primary, or a new node, has none
-for as long as the reader is away, and the slot would be lost if it led. Of nodes with the same WAL, Patroni elects the one with the
-highest `failover_priority`: here, that is who has most copies.
+A former primary, or a new node, has none until `slot_sync` has made them, and the slot would be lost if it led before. Of nodes
+with the same WAL, Patroni elects the one with the highest `failover_priority`: here, that is who has most copies.
 """
 
 import time

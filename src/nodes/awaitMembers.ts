@@ -1,4 +1,5 @@
 import { required, say } from "../apply/environment.ts";
+import { allowDataLoss } from "../apply/first.ts";
 import { paths } from "../core/paths.ts";
 import { type ClusterPlan, withRole } from "../core/plan.ts";
 import { formatBytes } from "../core/units.ts";
@@ -12,9 +13,10 @@ import { butFiles, isNearlyFull, roomOf } from "../place/room.ts";
 import { Shell } from "../place/shell.ts";
 import { Connections } from "../place/sql.ts";
 import { until } from "../place/until.ts";
+import { awaitOwnCopies } from "./copiedSlots.ts";
 import { askPatroni, cloneAnew, endMaintenance, leads, type Member, type Patroni, serves } from "./patroni.ts";
 import { describePendingPromotion } from "./promotion.ts";
-import { switchOver } from "./switchOver.ts";
+import { membersSeenBy, switchOver } from "./switchOver.ts";
 import { explainLoss } from "./volumes.ts";
 
 /** Milliseconds without anything new of any member after which the cluster counts as stuck. */
@@ -244,5 +246,19 @@ export async function awaitJoined(): Promise<void> {
           `${node} has a new container, but does not join the cluster: ${state}.\n${await complaintsOf(container)}`,
         ),
     },
+  );
+  await awaitSlotsBeforeFailover(container, node, later);
+}
+
+/** If the primary's container is among the `later` ones, this node may have to take over from it. */
+async function awaitSlotsBeforeFailover(container: Container, node: string, later: readonly string[]): Promise<void> {
+  const leader = (await membersSeenBy(container)).find(leads)?.name;
+  if (leader === undefined || leader === node || !later.some((name) => name.endsWith(`-${leader}`))) return;
+  const lacking = await awaitOwnCopies(container, (line) => say(`${node}: ${line}`));
+  if (lacking === "" || process.env[allowDataLoss]) return;
+  throw new UserError(
+    `The update stops before ${leader}, the primary: ${node} has no copy of its replication slots (${lacking}), so their consumers could miss changes.
+${await complaintsOf(container)}
+Let the consumers catch up, and run \`up\` again. If the slots are not needed: \`up --allow-data-loss\``,
   );
 }

@@ -1,7 +1,8 @@
 import type { Client } from "pg";
+import type { Container } from "../place/container.ts";
 import type { Connections } from "../place/sql.ts";
-import { until } from "../place/until.ts";
-import type { Patroni } from "./patroni.ts";
+import { until, untilOrNot } from "../place/until.ts";
+import { askPatroni, type Patroni } from "./patroni.ts";
 
 /** In milliseconds, for slots from which somebody reads. */
 const presentCopies = 90_000;
@@ -64,4 +65,23 @@ export async function awaitCopies(
   };
   const onTimeout = () => new Error(`nobody answers about the slots ${wanted.join(", ")}`);
   return until(look, { timeout: 2 * patience, interval: 500, onTimeout });
+}
+
+/**
+ * For a rolling update: waits until this standby has a copy of every failover slot of its primary (image/slot_sync.py). Returns what it still
+ * lacks when time is up, or why that is unknown; empty if it lacks nothing.
+ */
+export async function awaitOwnCopies(standby: Container, say: (line: string) => void): Promise<string> {
+  let lacking = "";
+  const look = async () => {
+    const answer = await askPatroni(standby, "GET", "/missing_slots");
+    const { slots, error = "Patroni does not answer" }: { slots?: string[]; error?: string } =
+      answer?.status === 200 ? JSON.parse(answer.body) : {};
+    const now = slots ? slots.join(", ") : `unknown: ${error}`;
+    if (slots?.length && now !== lacking) say(`waiting for copies of replication slots: ${now}`);
+    lacking = now;
+    return lacking === "" || undefined;
+  };
+  await untilOrNot(look, { timeout: presentCopies, interval: 500 });
+  return lacking;
 }

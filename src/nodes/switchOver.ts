@@ -147,7 +147,7 @@ async function longTransactions(primary: Container, seconds: number): Promise<st
   return (await primary.run(["sh", "-c", script, `${seconds}`])).split("\n").filter(Boolean);
 }
 
-async function membersSeenBy(container: Container): Promise<readonly Member[]> {
+export async function membersSeenBy(container: Container): Promise<readonly Member[]> {
   const answer = await askPatroni(container, "GET", "/cluster");
   return answer?.status === 200 ? JSON.parse(answer.body).members : [];
 }

@@ -4,42 +4,58 @@ import { readMeasures } from "../../src/health/measures.ts";
 import { until } from "../../src/place/until.ts";
 import { startCluster } from "../integration/support/cluster.ts";
 
-test("a consumer that is away keeps its slot, though a former primary without a copy of it could lead", async () => {
-  await using cluster = await startCluster("quorum", { slots: [{ name: "nightly", plugin: "test_decoding" }] });
-  const nodes = cluster.plan.nodes.map(({ name }) => name);
+test("a consumer that is away keeps its slot, whichever node takes over", async () => {
+  const nodes = [{ name: "pg-1" }, { name: "pg-2" }];
+  await using cluster = await startCluster("async", { nodes, slots: [{ name: "nightly", plugin: "test_decoding" }] });
   const eventually = <T>(what: string, look: () => Promise<T | undefined>) =>
     until(() => look().catch(() => undefined), { timeout: 120_000, onTimeout: () => new Error(`never: ${what}`) });
-  const kill = async (node: string) => {
-    await cluster.container(node).handle.kill();
-    return eventually("another node leads", () => cluster.primary(nodes.filter((each) => each !== node)));
+  const awaitCopy = (node: string) =>
+    eventually(`${node} has a copy`, async () => {
+      const copy = "select from pg_replication_slots where synced and not temporary and pg_is_in_recovery()";
+      return (await cluster.sql(node, copy))[0];
+    });
+  const expected: { data: string }[] = [];
+  /** Leaves the slot behind in the catalog, and by a WAL file. */
+  const write = async () => {
+    const [primary, id] = [await cluster.primary(), expected.length];
+    for (const statement of [
+      `create table t${id} (id int); insert into t${id} values (${id})`,
+      `drop table t${id}`,
+      "vacuum",
+      "select pg_switch_wal()",
+      "checkpoint",
+    ]) {
+      await cluster.sql(primary, statement, "app");
+    }
+    expected.push({ data: `table public.t${id}: INSERT: id[integer]:${id}` });
+    const behind = "select from pg_stat_replication where replay_lsn < pg_current_wal_flush_lsn()";
+    await eventually("all is replayed", async () => (await cluster.sql(primary, behind)).length === 0 || undefined);
+    return primary;
   };
 
-  const first = await cluster.primary();
-  await cluster.sql(first, "create table orders (id int); insert into orders values (1)", "app");
-  const second = await kill(first);
-  await cluster.container(first).handle.start();
-  await eventually("commits wait for both standbys", async () => {
-    const waitedFor = await cluster.sql(second, "select from pg_stat_replication where sync_state = 'quorum'");
-    return waitedFor.length === 2 || undefined;
-  });
-  expect(await cluster.sql(first, "select from pg_replication_slots where synced and not temporary")).toEqual([]);
+  // In the second failover, the former primary is the only candidate.
+  for (const _ of nodes) {
+    const primary = await write();
+    await cluster.container(primary).handle.kill();
+    await eventually("another node is the primary", () => cluster.primary());
+    await cluster.container(primary).handle.start();
+    await awaitCopy(primary);
+  }
 
-  const third = nodes.find((each) => each !== first && each !== second)!;
-  await cluster.sql(second, "insert into orders values (2)", "app");
-  await eventually("both standbys have all", async () => {
-    const behind = "select from pg_stat_replication where replay_lsn < pg_current_wal_lsn()";
-    return (await cluster.sql(second, behind)).length === 0 || undefined;
-  });
-  expect(await kill(second)).toBe(third);
-  // Not merely because it was faster.
-  expect(await cluster.container(first).logTail(200)).toContain(
-    `${third} has equally tolerable WAL position and priority 2`,
-  );
+  // A rolling update that begins with the primary makes each node the primary once.
+  if ((await write()) !== "pg-1") await cluster.run("switchover", "--to", "pg-1");
+  cluster.configure({ resources: { shmSize: "128MB" } });
+  await cluster.up();
+
+  // The base backup of a new node lacks the slot's WAL.
+  await write();
+  cluster.configure({ nodes: [...nodes, { name: "pg-3" }], baseBackup: { maxRate: "1GB" } });
+  await cluster.up();
+  await awaitCopy("pg-3");
+  await cluster.run("switchover", "--to", "pg-3");
 
   const changes = "select data from pg_logical_slot_get_changes('nightly', null, null) where data like '%INSERT%'";
-  expect(await cluster.sql(third, changes, "app")).toEqual(
-    [1, 2].map((id) => ({ data: `table public.orders: INSERT: id[integer]:${id}` })),
-  );
+  expect(await cluster.sql("pg-3", changes, "app")).toEqual(expected);
 });
 
 test("a consumer acknowledges no commit, and one that takes all WAL senders is named", async () => {
