@@ -67,7 +67,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.cluster }}: {{ $labels.object }} in {{ $labels.database }} has been blocked for over a minute; clients waiting: {{ $value }}. Held by {{ $labels.holder }}. First in the queue: {{ $labels.head }}. {{ $labels.advice }}: {{ $labels.statement }}"
+          summary: "{{ $labels.cluster }}: lock queue on {{ $labels.object }} in {{ $labels.database }} for over a minute; clients waiting: {{ $value }}. Held by {{ $labels.holder }}. First in the queue: {{ $labels.head }}. {{ $labels.advice }}: {{ $labels.statement }}"
           description: '`npm run psql -- --stack {{ $labels.cluster }} --superuser --node {{ $labels.instance }} -- -c "{{ $labels.statement }}"`. To prevent it, set `lock_timeout` in migrations, and `idle_in_transaction_session_timeout` in `parameters`'
       - alert: PostgresReplayBlocked
         expr: postgres_cluster_replay_blocked_seconds > 60
@@ -294,7 +294,7 @@ groups:
         labels:
           severity: info
         annotations:
-          summary: "{{ $labels.cluster }}: {{ $labels.object }} in {{ $labels.database }} has had a lock queue for {{ $value | humanizeDuration }}. Held by {{ $labels.holder }}. First in the queue: {{ $labels.head }}. {{ $labels.advice }}: {{ $labels.statement }}"
+          summary: "{{ $labels.cluster }}: lock queue on {{ $labels.object }} in {{ $labels.database }} for {{ $value | humanizeDuration }}. Held by {{ $labels.holder }}. First in the queue: {{ $labels.head }}. {{ $labels.advice }}: {{ $labels.statement }}"
           description: '`npm run psql -- --stack {{ $labels.cluster }} --superuser --node {{ $labels.instance }} -- -c "{{ $labels.statement }}"`. To prevent it, set `lock_timeout` in migrations, and `idle_in_transaction_session_timeout` in `parameters`'
       - alert: PostgresIdleInTransaction
         expr: postgres_cluster_idle_in_transaction_seconds > 300

@@ -140,7 +140,7 @@ const warnings: Rules = {
     check: "locks",
     measure: "lock_queue_sessions",
     above: 0,
-    says: `{object} in {database} has been blocked for over a minute; clients waiting: {value}. ${lockQueue}`,
+    says: `lock queue on {object} in {database} for over a minute; clients waiting: {value}. ${lockQueue}`,
     remedy: releaseQueue,
   },
   PostgresReplayBlocked: {
@@ -365,7 +365,7 @@ const notes: Rules = {
     check: "locks",
     measure: "lock_waits_seconds",
     above: minute,
-    says: `{object} in {database} has had a lock queue for {value}. ${lockQueue}`,
+    says: `lock queue on {object} in {database} for {value}. ${lockQueue}`,
     remedy: releaseQueue,
   },
   PostgresIdleInTransaction: {

@@ -95,7 +95,7 @@ function judge(plan: Evidence["plan"], { node, alert, measure }: Exceeded): Find
     // A node of an earlier version does not tell which session it is.
     pid: "PID",
     // Nor more of a lock queue than its holder.
-    object: "a lock",
+    object: "an unknown object",
     holder: `session ${measure.labels.pid}`,
     advice: "To terminate the holder",
     statement: `select pg_terminate_backend(${measure.labels.pid})`,

@@ -137,9 +137,13 @@ class LockQueues:
         head = queue.barrier or queue.waiters[0]
         database = next((each.database for each in (head, *queue.waiters, queue.holder) if each.database), "postgres")
         advice, statement = release(queue)
+        # A migration may hold one table while it waits for another.
+        waiters = (each for each in (head, *queue.waiters) if each.database in (database, None))
+        tables = list(dict.fromkeys(each.relation for each in waiters if each.relation))[:3]
         return {
             "database": database,
-            "object": self.table_name(database, head.relation) if head.relation else f"a lock ({head.lock_type})",
+            "object": ", ".join(self.table_name(database, each) for each in tables)
+            or f"a lock of type {head.lock_type}",
             "pid": str(queue.holder.pid),
             "holder": describe(queue.holder),
             "head": describe(head),

@@ -31,7 +31,7 @@ test("reads that queue behind a migration, and a standby's blocked replay, are f
   const migration = await begin("migrate", "alter table files add mime text default 'secret'", "relation");
   for (const count of [1, 2, 3]) await begin("web", "select count(*) from files", "relation", count);
 
-  const queue = `public.files in app has been blocked for over a minute; clients waiting: 4. Held by session ${dump} (postgres, pg_dump: lock files in access share mode; select pg_sleep(?)). First in the queue: session ${migration} (postgres, migrate: alter table files add mime text default …). To cancel the waiting statement: select pg_cancel_backend(${migration})`;
+  const queue = `lock queue on public.files in app for over a minute; clients waiting: 4. Held by session ${dump} (postgres, pg_dump: lock files in access share mode; select pg_sleep(?)). First in the queue: session ${migration} (postgres, migrate: alter table files add mime text default …). To cancel the waiting statement: select pg_cancel_backend(${migration})`;
   // The lock queue comes first, so that it is what the one notification of "degraded" names.
   await expect.poll(faults, eventually).toMatchObject([{ check: "locks", node: primary, detail: queue }]);
   await blockReplay(cluster, "lock");

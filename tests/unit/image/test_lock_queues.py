@@ -26,6 +26,10 @@ class Queues(unittest.TestCase):
     def test_the_migration_is_cancelled_and_the_dump_kept(self) -> None:
         self.assertEqual(measure(DUMP, ALTER, session(3, "table orders", 2)), [(2, "select pg_cancel_backend(2)")])
 
+    def test_a_table_that_the_migration_holds_is_named_too(self) -> None:
+        found = LockQueues(lambda _, oid: f"t{oid}").measure([DUMP, ALTER, session(3, "table t8", 2, relation=8)], 0)
+        self.assertEqual(next(found).labels["object"], "t7, t8")
+
     def test_a_migration_that_waits_alone_harms_no_client(self) -> None:
         self.assertEqual(measure(DUMP, ALTER), [(0, "select pg_cancel_backend(2)")])
 
