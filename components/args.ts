@@ -123,6 +123,8 @@ export interface ClusterArgs {
   readonly databases?: readonly {
     /** Its name, and its owner's. Allowed: lower-case letters, digits and _, not beginning with a digit, up to 63 characters. */
     readonly name: string;
+    /** How it sorts and compares text. Fixed once the database exists. The encoding is always UTF-8. Allowed: C, C.UTF-8, en_US.UTF-8, or an ICU language tag: hu, de-AT, en-u-kn. Default: `C.UTF-8`, or that of the existing database. */
+    readonly locale?: string;
     /** Extensions that it has. Those of PostgreSQL, pgvector (`vector`), `pg_cron`, `pgaudit`, `pg_partman` and `pg_repack` are in every image; others come when they are declared (`postgis`, `timescaledb`), as far as Debian has them. Allowed: a list of extensions: vector, pg_trgm; or { name: vector, remove: true }. Default: `[]`. */
     readonly extensions?: readonly (string | { readonly name: string; readonly remove: true })[];
     /** Removes it, with its data. Allowed: true, false. Default: `false`. */

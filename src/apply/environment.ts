@@ -13,3 +13,6 @@ export const owed = "owed";
 export function say(line: string): void {
   process.stderr.write(`${line}\n`);
 }
+
+/** The variable by which a user, or `up --allow-data-loss`, tells Pulumi's program and hooks to go on although data is lost. */
+export const allowDataLoss = "POSTGRES_CLUSTER_ALLOW_DATA_LOSS";

@@ -5,7 +5,7 @@ import type { Change } from "../core/changes/change.ts";
 import { type Changes, compare, type Declared } from "../core/changes/compare.ts";
 import { renderChanges } from "../core/changes/review.ts";
 import { runUp } from "../core/command.ts";
-import { type ClusterPlan, withRole } from "../core/plan.ts";
+import type { ClusterPlan } from "../core/plan.ts";
 import { UserError } from "../core/userError.ts";
 import { withoutNewLibraries } from "../databases/libraries.ts";
 import { whyNoNewPasswords } from "../entrance/newPasswords.ts";
@@ -15,14 +15,13 @@ import { gather } from "../health/gather.ts";
 import { live } from "../live.ts";
 import { trySettings } from "../nodes/trySettings.ts";
 import { containerOf } from "../place/cluster.ts";
-import { unlessSilent } from "../place/container.ts";
 import { prepareFolder } from "../place/folder.ts";
 import { imageOf } from "../place/images.ts";
 import { warnOfOtherNetworks } from "../place/network.ts";
 import { Connections } from "../place/sql.ts";
 import { lossesOfLeaders } from "./losses.ts";
 import { withPresentSettings } from "./present.ts";
-import { type ClusterRecord, readRecord } from "./record.ts";
+import { type ClusterRecord, recordOf } from "./record.ts";
 import { whyLost, whyNotNow } from "./refusals.ts";
 
 /** What is known before an `up` changes anything. */
@@ -35,13 +34,17 @@ export interface Foreseen {
   readonly losses: readonly Change[];
   /** What is not as it was proven, and `up` brings back. */
   readonly differs: readonly string[];
+  /** Declared objects that are gone, and that `up` creates again only when data loss is allowed. */
+  readonly lost?: readonly Finding[];
   /** The same for the hooks, which run again when it changes: nothing does if the cluster is as its last `up` has left it. */
   readonly found: string;
 }
 
 /** For people. */
-export const sayDifferences = ({ differs }: Foreseen): readonly string[] =>
-  differs.map((each) => `${each}: \`up\` mends it`);
+export const sayDifferences = ({ differs, lost = [] }: Foreseen): readonly string[] => [
+  ...differs.map((each) => `${each}: \`up\` mends it`),
+  ...lost.map(({ detail, remedy }) => `${detail}, so \`up\` will fail; ${remedy}`),
+];
 
 /** Before anything is looked at. Throws a UserError where `up` can't go on. */
 export async function refuseUnready(stack: string): Promise<void> {
@@ -56,8 +59,7 @@ export async function warningsOf(plan: ClusterPlan, changes: Changes): Promise<r
 
 const nothing: Foreseen = { losses: [], differs: [], found: "" };
 
-/** A variable by which a person says that what only the present leader has is not needed. */
-export const allowDataLoss = "POSTGRES_CLUSTER_ALLOW_DATA_LOSS";
+export { allowDataLoss } from "./environment.ts";
 
 /** A variable by which a command tells Pulumi's program that it has looked, and what it has found. */
 export const lookedAt = "POSTGRES_CLUSTER_FOUND";
@@ -92,16 +94,9 @@ export async function foresee(declared: Declared, image: string, { recorded, isP
   const { passwords } = former.spec.rotation;
   const lasting = declared.spec.rotation.passwords > passwords ? faults.filter((each) => !isMended(each)) : [];
   const why = refused || whyNoNewPasswords(lasting, passwords);
-  return { changes, ...(why && { refusal: why }), losses, differs, found: differs.join("; ") || former.found };
-}
-
-/** Of the first arbiter that has one. */
-export async function recordOf({ plan }: Declared): Promise<ClusterRecord | undefined> {
-  for (const { name } of withRole(plan, "arbiter")) {
-    const found = await readRecord(containerOf(plan, name)).catch(unlessSilent);
-    if (found) return found;
-  }
-  return undefined;
+  const lost = faults.filter(({ check }) => check === "lost");
+  const found = [...differs, ...lost.map(({ detail }) => detail)].join("; ") || former.found;
+  return { changes, ...(why && { refusal: why }), losses, differs, lost, found };
 }
 
 async function faultsOf({ plan }: ClusterRecord): Promise<readonly Finding[]> {

@@ -37,3 +37,12 @@ export async function readRecord(arbiter: Container): Promise<ClusterRecord | un
   const spec = specFrom(environment);
   return { spec, plan: planCluster(spec), found: environment.FOUND ?? "" };
 }
+
+/** Of the first arbiter that has one. */
+export async function recordOf({ plan }: Pick<Declared, "plan">): Promise<ClusterRecord | undefined> {
+  for (const { name } of withRole(plan, "arbiter")) {
+    const found = await readRecord(containerOf(plan, name)).catch(unlessSilent);
+    if (found) return found;
+  }
+  return undefined;
+}

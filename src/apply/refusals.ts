@@ -1,6 +1,7 @@
 import type { Changes, Declared } from "../core/changes/compare.ts";
 import type { ClusterPlan } from "../core/plan.ts";
 import { whyInUse } from "../databases/inUse.ts";
+import { whyOtherLocale } from "../databases/localeEdits.ts";
 import { leftBehind } from "../nodes/losses.ts";
 import { whyTooLittleMemory } from "../nodes/memory.ts";
 import { whyNotRenewed } from "../nodes/renewed.ts";
@@ -30,6 +31,8 @@ export async function whyNotNow(
   if (stuck) return stuck;
   const inUse = await whyInUse(former, spec, connections);
   if (inUse) return inUse;
+  const otherLocale = await whyOtherLocale(former, spec, connections);
+  if (otherLocale) return otherLocale;
   if (changes.list.some(({ cost }) => cost === "rename")) {
     const why = await leftBehind(former.spec.database, plan, connections);
     if (why) return why;

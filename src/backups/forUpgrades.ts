@@ -5,6 +5,7 @@ import { containerOf } from "../place/cluster.ts";
 import { ThrowAwayContainer } from "../place/throwAway.ts";
 import { notesOf } from "../upgrade/entrance.ts";
 import { keeperFor } from "./capability.ts";
+import { followRestore } from "./followRestore.ts";
 import { readBackups } from "./readBackups.ts";
 
 type Tell = (detail: string) => void;
@@ -26,9 +27,17 @@ export async function expectOthers({ plan, scope, ask }: Leader, mend: Mend): Pr
   );
 }
 
-/** A container with the newest state of those nodes where a node has its data, from their backups. Their secrets are gone by then. */
-export async function borrowCopy(plan: ClusterPlan, scope: ScopePlan, tell: Tell): Promise<ThrowAwayContainer> {
-  await haveProven(plan, scope, 0, tell);
+/**
+ * A container with the newest state of those nodes where a node has its data, from their backups. Their secrets are gone by then.
+ * `recovery`: options of `backup restore`, for an earlier state.
+ */
+export async function borrowCopy(
+  plan: ClusterPlan,
+  scope: ScopePlan,
+  tell: Tell,
+  recovery: readonly string[] = [],
+): Promise<ThrowAwayContainer> {
+  if (recovery.length === 0) await haveProven(plan, scope, 0, tell);
   const { name, keeps, folder } = planOf(plan, keeperFor(plan, scope.name));
   const keeper = containerOf(plan, name);
   await keeper.run(["backup", "flush", scope.stanza]);
@@ -51,7 +60,7 @@ export async function borrowCopy(plan: ClusterPlan, scope: ScopePlan, tell: Tell
     files,
   );
   try {
-    await container.follow(["backup", "restore", scope.stanza, paths.data], tell);
+    await followRestore(container, [scope.stanza, paths.data, ...recovery], tell);
     await errand.run(["rm", "-r", config]);
     return errand;
   } catch (error) {

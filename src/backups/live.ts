@@ -1,7 +1,7 @@
 import { hostOf } from "../core/addresses.ts";
 import { logsCommand, run } from "../core/command.ts";
 import { addressOf } from "../core/paths.ts";
-import { type ClusterPlan, docker, planOf, type ScopePlan } from "../core/plan.ts";
+import { type ClusterPlan, docker, planOf, type ScopePlan, withRole } from "../core/plan.ts";
 import { stackConfigPath } from "../core/spec.ts";
 import { ago, formatBytes, formatMinute } from "../core/units.ts";
 import { limits } from "../health/alerts.ts";
@@ -41,7 +41,11 @@ export function examineBackups(evidence: Evidence): Finding[] {
   if (!plan.backups) return [];
   // If its container does not run, that has been found.
   const isSilent = "noAnswer" in backups && evidence.containers.backup?.state === "running";
-  const silent = isSilent ? [fail("backup", backups.noAnswer, logsCommand(plan.stack, "backup"))] : [];
+  // During an upgrade there are two backup containers, and the message begins with the name of the one that failed.
+  const failed = withRole(plan, "backup").find(
+    ({ container }) => isSilent && backups.noAnswer.startsWith(`${container}:`),
+  );
+  const silent = isSilent ? [fail("backup", backups.noAnswer, logsCommand(plan.stack, failed?.name ?? "backup"))] : [];
   const findings = plan.scopes.flatMap((scope) => {
     const [primary] = writableNodes(evidence, scope);
     const server = primary === undefined ? undefined : serverOf(evidence, primary);

@@ -1,13 +1,13 @@
 import { isDeepStrictEqual } from "node:util";
 import { say } from "../apply/environment.ts";
-import { lookedAt, onlyImage } from "../apply/first.ts";
+import { allowDataLoss, lookedAt, onlyImage } from "../apply/first.ts";
 import { confirm } from "../commands/destroy.ts";
 import { isInteractive, runPulumi } from "../commands/pulumi.ts";
 import { interruptibly } from "../commands/signals.ts";
 import { up } from "../commands/up.ts";
 import { isSpread, nameOn } from "../core/addresses.ts";
-import { run } from "../core/command.ts";
-import type { ClusterPlan } from "../core/plan.ts";
+import { quoted, run } from "../core/command.ts";
+import { type ClusterPlan, entranceScope } from "../core/plan.ts";
 import { planCluster } from "../core/planCluster.ts";
 import { otherVersionOf, versionOf, versions } from "../core/postgres/versions.ts";
 import { loadSpecFromFile, readStackFile } from "../core/read/fromFile.ts";
@@ -20,6 +20,7 @@ import { projectDir } from "../toolchain/project.ts";
 import { pulumi } from "../toolchain/stack.ts";
 import { specOf, withoutOthers, withVersion } from "../upgrade/declare.ts";
 import { discard, exchange, firstNodes, type Leaders, leaders } from "./exchange.ts";
+import { followRestore, MomentNotCovered } from "./followRestore.ts";
 import { presentPasswords } from "./restoredPasswords.ts";
 import { declare, declareRestored, remnants } from "./restoredStack.ts";
 import {
@@ -35,7 +36,7 @@ import {
   secretsOf,
   startErrand,
 } from "./restoreErrand.ts";
-import { type RestoreTarget, readTarget } from "./restoreTarget.ts";
+import { type RestoreTarget, readTarget, targetOptions } from "./restoreTarget.ts";
 
 interface RestoreOptions {
   /** Whose backups; the cluster itself may be gone. */
@@ -59,6 +60,52 @@ interface RestoreOptions {
  * own, or in place of the present data, which is kept aside.
  */
 export async function restore(options: RestoreOptions): Promise<number> {
+  const { stack, as, to, postgres } = options;
+  // Read once: "an hour ago" is another time later.
+  const target = to === undefined ? undefined : readTarget(to);
+  const tried: number[] = [];
+  for (let version = postgres; ; ) {
+    try {
+      return await restoreVersion({ ...options, ...(version && { postgres: version }) }, target);
+    } catch (error) {
+      if (!(error instanceof OtherVersions)) throw error;
+      // Each version of PostgreSQL has backups of its own, so a moment before an upgrade is in those of the former one.
+      version = postgres === undefined && target ? error.versions.find((each) => !tried.includes(each)) : undefined;
+      if (version === undefined) throw new UserError(as ? `${error.message}\n${remnants(as)}` : error.message);
+      if (!as) {
+        const command = `${run("restore")} --stack ${stack} --as NEW --postgres ${version}${to ? ` --to ${quoted(to)}` : ""}`;
+        throw new UserError(
+          `${error.message}\nThe backups of PostgreSQL ${version} may have it, and are restored as a new stack: ${command}`,
+        );
+      }
+      tried.push(version, versionOf(await loadSpecFromFile(projectDir, as)));
+      say(`That moment is not in the backups of PostgreSQL ${tried.at(-1)}: trying those of PostgreSQL ${version}.`);
+    }
+  }
+}
+
+/** The backups that were tried lack the moment. `versions`: the others of which the repository has backups, the newest first. */
+class OtherVersions extends Error {
+  readonly versions: readonly number[];
+
+  constructor(message: string, versions: readonly number[]) {
+    super(message);
+    this.versions = versions;
+  }
+}
+
+async function versionsWithBackups(job: Container, { source }: Work): Promise<readonly number[]> {
+  const stanzas: readonly { name: string; backup: unknown[] }[] = JSON.parse(
+    await job.run(["pgbackrest", "info", "--output=json"]),
+  );
+  const others = versions.filter((version) => version !== versionOf(source)).toSorted((a, b) => b - a);
+  return others.filter((postgres) => {
+    const { stanza } = entranceScope(planCluster({ ...source, postgres }));
+    return stanzas.some(({ name, backup }) => name === stanza && backup.length > 0);
+  });
+}
+
+async function restoreVersion(options: RestoreOptions, target: RestoreTarget | undefined): Promise<number> {
   const { stack, as, inPlace } = options;
   if (!as === !inPlace)
     throw new UserError("Say where to: --as NEW makes a new stack, --in-place goes back with this one.");
@@ -67,8 +114,6 @@ export async function restore(options: RestoreOptions): Promise<number> {
   const text = declarationThen(present, options);
   const source = specOf(stack, text);
   if (!source.backups) throw new UserError(`Stack ${stack} has no backups: its \`backups\` are turned off.`);
-  // Read once: "an hour ago" is another time later.
-  const target = options.to === undefined ? undefined : readTarget(options.to);
   const goal = target ? `back to ${target.text}` : "to the newest state";
   say(`${as ?? stack}: ${goal}`);
   if (!isSpread(source)) await prepare({ docker: "install", baseImage: true });
@@ -97,6 +142,8 @@ export async function restore(options: RestoreOptions): Promise<number> {
   if (as) declareRestored(stack, as);
   const refusal = inPlace ? await replacePresent(work, led, goal) : 0;
   if (refusal) return refusal;
+  // The user has chosen that moment: declared objects that it lacks, such as all slots, are created again.
+  process.env[allowDataLoss] = "1";
   const exitCode = await up({ stack: plan.stack, yes: true, rest: [] });
   // Those that it has are of a server that is no more.
   if (exitCode === 0) for (const stanza of anew) await containerOf(plan, "backup").run(["backup", "forget", stanza]);
@@ -164,7 +211,11 @@ async function restoreScopes(work: Work, interrupted: AbortSignal): Promise<read
     const data = as ? places.data : places.restored;
     const until = follows ? [...targetOptions(moment), "--follows"] : targetOptions(target, backup);
     const tell = (line: string) => say(plan.scopes.length > 1 ? `${scope.name}: ${line}` : line);
-    const reached = await followRestore(errand.container, ["backup", "restore", stanza, data, ...until], tell);
+    const reached = await followRestore(errand.container, [stanza, data, ...until], tell).catch(async (error) => {
+      if (error instanceof MomentNotCovered && !follows)
+        throw new OtherVersions(error.message, await versionsWithBackups(errand.container, work));
+      throw error;
+    });
     if (elsewhere && reached !== null) {
       tell(`carries the data to host ${node.host}`);
       await deliver(errand.container, home, data);
@@ -176,22 +227,6 @@ async function restoreScopes(work: Work, interrupted: AbortSignal): Promise<read
   }
   return anew;
 }
-
-/** Returns of when the restored data is; null if there is none. */
-async function followRestore(errand: Container, command: readonly string[], say: (line: string) => void) {
-  let reached: string | null = null;
-  await errand.follow(command, (line) => {
-    if (line.startsWith("{")) ({ reached } = JSON.parse(line));
-    else say(line);
-  });
-  return reached;
-}
-
-/** For pgBackRest. */
-export const targetOptions = (to: RestoreTarget | undefined, backup?: string): string[] => [
-  ...(to ? [`--type=${to.type}`, `--target=${to.target}`, "--target-action=promote"] : []),
-  ...(backup === undefined ? [] : [`--set=${backup}`]),
-];
 
 /** Asks, and exchanges the data. Returns 0, or the exit code if that is the end. */
 async function replacePresent(work: Work, led: Leaders, goal: string): Promise<number> {

@@ -171,3 +171,9 @@ function momentsOf(date: string, clock: string, zone: string): readonly number[]
   const offsets = new Set([wall - day, wall + day].map((at) => offsetAt(at, zone)));
   return [...offsets].map((offset) => wall - offset).filter((at) => at + offsetAt(at, zone) === wall);
 }
+
+/** For pgBackRest. */
+export const targetOptions = (to: RestoreTarget | undefined, backup?: string): string[] => [
+  ...(to ? [`--type=${to.type}`, `--target=${to.target}`, "--target-action=promote"] : []),
+  ...(backup === undefined ? [] : [`--set=${backup}`]),
+];

@@ -51,7 +51,7 @@ function createProgram(done: (exitCode: number) => void): Command {
   const yes = new Option("-y, --yes", "do not ask for confirmation (the default without a terminal)");
   const allowDataLoss = new Option(
     "--allow-data-loss",
-    "go on although unlogged tables are emptied, or slots are gone",
+    "go on although unlogged tables are emptied or slots are lost; `up` also creates a dropped database again, empty",
   );
 
   if (isInstalled) {
@@ -287,11 +287,17 @@ function createProgram(done: (exitCode: number) => void): Command {
     });
   stackVerb(
     "restore",
-    "Restore the backups of a stack, whose cluster may be gone: as a new stack, or in place of the present data.",
+    "Restore the backups of a stack, whose cluster may be gone: as a new stack, in place of the present data, or one database of them.",
     "0 restored and verified; 1 not.",
   )
     .option("--as <stack>", "make a new stack; the present cluster is not touched")
     .option("--in-place", "go back with the present one; its data is kept aside")
+    .addOption(
+      new Option(
+        "--database <name>",
+        "only this database, into the running cluster; without --to, as it was when it was dropped",
+      ).conflicts(["as", "inPlace", "takeOver", "postgres"]),
+    )
     .option("--take-over", "with --in-place: whoever else wrote these backups is gone for good")
     .addOption(yes)
     .option(
@@ -300,11 +306,15 @@ function createProgram(done: (exitCode: number) => void): Command {
     )
     .option(
       "--postgres <version>",
-      "with --as: from the backups of that version, for a moment before an upgrade",
+      "with --as: from the backups of that version (default: the version in use at that moment)",
       Number,
     )
     .option("--backup <label>", "the backup to begin with (default: the last one before that moment)")
     .action(async ({ stack, ...options }) => {
+      if (options.database !== undefined) {
+        const { restoreDatabase } = await import("../backups/restoreDatabase.ts");
+        return done(await restoreDatabase({ stack: await requireStack(stack, true), ...options }));
+      }
       const { restore } = await import("../backups/restore.ts");
       done(await restore({ stack: await requireStack(stack), ...options }));
     });

@@ -106,7 +106,8 @@ export function takeFileOption(given: readonly string[]): { args: readonly strin
 
 function openScript(file: string): NodeJS.ReadableStream {
   // `npm run` changes to the project's folder, and notes where the user is.
-  const path = resolve(process.env.INIT_CWD ?? "", file);
+  const { npm_lifecycle_event: script, INIT_CWD: user = "" } = process.env;
+  const path = resolve(script === "psql" ? user : "", file);
   try {
     return createReadStream(path, { fd: openSync(path, "r") });
   } catch (error) {

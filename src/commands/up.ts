@@ -1,6 +1,6 @@
 import { heal } from "../apply/bringBack.ts";
 import { converge } from "../apply/converge.ts";
-import { foresee, lookedAt, refuseUnready, warningsOf } from "../apply/first.ts";
+import { allowDataLoss, foresee, lookedAt, refuseUnready, warningsOf } from "../apply/first.ts";
 import { whyLost } from "../apply/refusals.ts";
 import { nameOn } from "../core/addresses.ts";
 import type { Declared } from "../core/changes/change.ts";
@@ -40,6 +40,7 @@ export interface UpOptions extends Wish {
 /** Sets up what the machine lacks, and runs `pulumi up`. Exit code 0 only if all is verified. */
 export async function up({ rest, ...wish }: UpOptions): Promise<number> {
   const { stack } = wish;
+  if (wish.allowDataLoss) process.env[allowDataLoss] = "1"; // for the hooks
   const spec = await loadSpecFromFile(projectDir, stack);
   await refuseUnready(stack);
   const plan = planCluster(spec);

@@ -1,4 +1,4 @@
-import { recordOf } from "../apply/first.ts";
+import { recordOf } from "../apply/record.ts";
 import { renderReport } from "../health/finding.ts";
 import { verify as verifyCluster } from "../health/verify.ts";
 import { Connections } from "../place/sql.ts";

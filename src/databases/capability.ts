@@ -2,7 +2,9 @@ import * as v from "valibot";
 import { hasFiles } from "../core/buildArgs.ts";
 import type { Capability } from "../core/capability.ts";
 import { type Change, change, type Declared, difference, shutsOut } from "../core/changes/change.ts";
+import { parametersOf } from "../core/changes/guarantees.ts";
 import type { Keys } from "../core/read/keys.ts";
+import { parseNumber } from "../core/read/parameters.ts";
 import { choice, databaseSchema, texts, whole, yesOrNo } from "../core/read/schemas.ts";
 import { refuseTwins, type Section, type Values } from "../core/read/section.ts";
 import type { ClusterSpec } from "../core/spec.ts";
@@ -10,12 +12,29 @@ import { isRemoved, keepLibraries, librariesOf, withLibraries } from "./librarie
 
 const extension = v.pipe(v.string(), v.regex(/^[a-z][a-z0-9_-]*$/));
 
+/** Those that the image has. Any other locale is one of ICU. */
+export const libcLocales = ["C", "C.UTF-8", "en_US.UTF-8"];
+
+/** A language tag in the form in which PostgreSQL stores it. */
+const languageTag = /^[a-z]{2,3}(-[A-Z][a-z]{3})?(-[A-Z]{2}|-\d{3})?(-u(-[a-z0-9]{2,8})+)?$/;
+
+const locale = v.pipe(
+  v.string(),
+  v.check((name) => libcLocales.includes(name) || languageTag.test(name), "is not a locale that the cluster has"),
+  v.description(`${libcLocales.join(", ")}, or an ICU language tag: hu, de-AT, en-u-kn`),
+);
+
 export const keys = {
   databases: {
     text: "Databases besides `database`, each with an owner of its name and a connection string of its own. Naming `database` itself declares its extensions. What is no longer declared is kept.",
     isList: true,
     keys: {
       name: { text: "Its name, and its owner's.", schema: databaseSchema, required: true },
+      locale: {
+        text: "How it sorts and compares text. Fixed once the database exists. The encoding is always UTF-8.",
+        schema: locale,
+        otherwise: "`C.UTF-8`, or that of the existing database",
+      },
       extensions: {
         text: "Extensions that it has. Those of PostgreSQL, pgvector (`vector`), `pg_cron`, `pgaudit`, `pg_partman` and `pg_repack` are in every image; others come when they are declared (`postgis`, `timescaledb`), as far as Debian has them.",
         schema: v.pipe(
@@ -63,6 +82,7 @@ declare module "../core/spec.ts" {
 /** Its owner has the same name. */
 export interface DatabaseSpec {
   readonly name: string;
+  readonly locale?: string;
   readonly extensions: readonly string[];
   /** Those that are to go. What is neither here nor there is left alone. */
   readonly removedExtensions?: readonly string[];
@@ -84,6 +104,7 @@ export const databases: Capability = {
   edits: (before, after) => [
     ...missingPackages(before.spec, after.spec),
     ...abandonedJobs(renamed(before.spec, after.spec), after.spec),
+    ...sharedMemoryRisks(before, after),
     ...namedEdits("databases", before, after),
     ...namedEdits("roles", before, after),
   ],
@@ -113,8 +134,10 @@ function readEach(root: Section<typeof keys>): readonly DatabaseSpec[] {
   const databases = sections.map((section) => {
     const given = section.read("extensions");
     const removed = given.flatMap((each) => (typeof each === "string" ? [] : [each.name]));
+    const locale = section.read("locale");
     return {
       name: section.required("name", ""),
+      ...(locale !== undefined && { locale }),
       extensions: given.filter((each) => typeof each === "string"),
       ...(removed.length > 0 && { removedExtensions: removed }),
       remove: section.read("remove"),
@@ -183,6 +206,28 @@ function missingPackages({ databases: old = [] }: ClusterSpec, spec: ClusterSpec
         const what = `${each} of ${name} is no longer declared, and would lack its files`;
         return change("refused", [what], [], `declare it, or { name: ${each}, remove: true }`);
       }),
+  );
+}
+
+/** A parallel build of an HNSW index takes all of `maintenance_work_mem` in shared memory. Said once, by the edit that makes it too much. */
+function sharedMemoryRisks(before: Declared, after: Declared): readonly Change[] {
+  const tooSmall = ({ spec, plan }: Declared) =>
+    (spec.databases ?? []).some(({ extensions, remove }) => !remove && extensions.includes("vector"))
+      ? spec.nodes.filter(({ name, resources }) => {
+          const kilobytes = parseNumber(String(parametersOf(plan, name).maintenance_work_mem ?? 0), "kB");
+          return (kilobytes ?? 0) * 1024 >= resources.shmSize;
+        })
+      : [];
+  const known = tooSmall(before).map(({ name }) => name);
+  const nodes = tooSmall(after).flatMap(({ name }) => (known.includes(name) ? [] : [name]));
+  if (nodes.length === 0) return [];
+  const danger =
+    "building an HNSW index fails with `could not resize shared memory segment`: raise `resources.shmSize` above it";
+  return change(
+    "reload",
+    ["maintenance_work_mem does not fit into resources.shmSize"],
+    nodes.length < after.spec.nodes.length ? nodes : [],
+    danger,
   );
 }
 

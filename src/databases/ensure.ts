@@ -6,6 +6,7 @@ import { dropSlot } from "../follow/subscription.ts";
 import type { Leader, Mend } from "../health/live.ts";
 import { databasesOf } from "../nodes/losses.ts";
 import type { DatabaseSpec, RoleSpec } from "./capability.ts";
+import { ensureDatabase } from "./create.ts";
 import { makeExtensions } from "./extensions.ts";
 import { stillNeeded } from "./inUse.ts";
 import { makeRoles } from "./roles.ts";
@@ -15,15 +16,15 @@ import { makeRoles } from "./roles.ts";
  * declared, and what somebody has granted.
  */
 export async function ensureDatabases(leader: Leader, mend: Mend): Promise<void> {
-  const { plan, isEntrance, passwords, ask } = leader;
+  const { plan, isEntrance, ask } = leader;
   // In mode logical, subscribers need the extensions of the tables that they get, and nothing else.
   const databases = plan.databases.filter(({ name }) => isEntrance || name === plan.database);
   const roles = isEntrance ? plan.roles : [];
   const others = databases.filter(({ name }) => name !== plan.database);
   await ask(async (client) => {
     await removeUndesired(client, leader, others, roles, mend);
-    await makeDatabases(client, others, passwords, mend);
-    await makeRoles(client, roles, passwords, mend);
+    await makeDatabases(client, leader, others, mend);
+    await makeRoles(client, leader, roles, mend);
   });
   await settleOwners(leader, others, mend);
   const extended = databases.filter(
@@ -32,7 +33,7 @@ export async function ensureDatabases(leader: Leader, mend: Mend): Promise<void>
   // Who only looks may find that it is not there yet.
   const present = await ask((client) => databasesOf(client, namesOf(extended)));
   for (const database of extended.filter(({ name }) => present.includes(name))) {
-    await ask((client) => makeExtensions(client, database, mend), database.name);
+    await ask((client) => makeExtensions(client, leader, database, mend), database.name);
   }
 }
 
@@ -119,17 +120,14 @@ const passedOn = `select distinct format('set role %s; revoke all%s on %s %s fro
 
 async function makeDatabases(
   client: Client,
+  leader: Leader,
   databases: readonly DatabaseSpec[],
-  passwords: Readonly<Record<string, string>>,
   mend: Mend,
 ): Promise<void> {
   const wanted = databases.filter(({ remove }) => !remove);
-  const owners = wanted.map(({ name }) => ({ ...userOf(name, passwords[name]), owns: true as const }));
+  const owners = wanted.map(({ name }) => ({ ...userOf(name, leader.passwords[name]), owns: true as const }));
   await mendRoles(client, owners, mend);
-  const present = await databasesOf(client, namesOf(wanted));
-  for (const { name } of wanted.filter((each) => !present.includes(each.name))) {
-    await mend(`database ${name}`, () => createDatabase(client, name, name));
-  }
+  for (const { name } of wanted) await ensureDatabase(client, leader, name, mend);
 }
 
 /** Kinds of things whose owner no command changes, or that only a superuser owns. */
@@ -164,7 +162,7 @@ async function settleOwners({ plan, ask }: Leader, databases: readonly DatabaseS
       await client.query("commit");
     };
     const told = others.map(
-      (former) => `, and what ${former} had in ${database} belongs to ${database}, as whom ${former} works there now`,
+      (former) => ` (give ${database} the objects of ${former}, whose sessions there then run as ${database})`,
     );
     await mend(`owner of database ${database}${told.join("")}`, () =>
       ask(settle, database).catch((error: pg.DatabaseError) => {
@@ -179,11 +177,7 @@ async function settleOwners({ plan, ask }: Leader, databases: readonly DatabaseS
 
 const lockNotAvailable = "55P03";
 
-export async function createDatabase(client: Client, name: string, owner: string): Promise<void> {
-  const database = pg.escapeIdentifier(name);
-  await client.query(`create database ${database} owner ${pg.escapeIdentifier(owner)}`);
-  await client.query(`grant connect on database ${database} to backup`);
-}
+export { createDatabase } from "./create.ts";
 
 /** What has an owner of its own, and PostgreSQL's command for it where that has another name. */
 const commands = `case classid when 'pg_proc'::regclass then 'routine' when 'pg_statistic_ext'::regclass then 'statistics' else type end`;

@@ -1,14 +1,22 @@
 import pg, { type Client } from "pg";
 import { psqlCommand } from "../core/command.ts";
 import { psqlOnPrimary } from "../core/plan.ts";
+import type { ClusterSpec } from "../core/spec.ts";
 import { UserError } from "../core/userError.ts";
 import type { Evidence } from "../health/evidence.ts";
 import { type Finding, note } from "../health/finding.ts";
-import type { Mend } from "../health/live.ts";
+import type { Leader, Mend } from "../health/live.ts";
+import { createUnlessLost } from "../health/lost.ts";
 import { judgeRows } from "../health/rows.ts";
 import type { DatabaseSpec } from "./capability.ts";
+import { restoreAdvice } from "./create.ts";
 
-export async function makeExtensions(client: Client, declared: DatabaseSpec, mend: Mend): Promise<void> {
+export async function makeExtensions(
+  client: Client,
+  leader: Leader,
+  declared: DatabaseSpec,
+  mend: Mend,
+): Promise<void> {
   const { name: database, extensions, removedExtensions = [] } = declared;
   const { rows } = await client.query<{ name: string }>("select extname as name from pg_extension");
   const present = rows.map(({ name }) => name);
@@ -27,7 +35,14 @@ export async function makeExtensions(client: Client, declared: DatabaseSpec, men
   for (const each of extensions.filter((name) => !present.includes(name))) {
     // Where an application looks for them; a schema of somebody's that comes first would get them otherwise. An earlier one may have brought it.
     const create = `${providePublic}; set search_path = public; create extension if not exists ${pg.escapeIdentifier(each)} cascade`;
-    await mend(`extension ${each} in ${database}`, () => change(each, create));
+    const absent = {
+      name: `extension ${each} in ${database}`,
+      isDeclaredIn: ({ databases }: ClusterSpec) =>
+        databases.some(({ name, remove, extensions }) => name === database && !remove && extensions.includes(each)),
+      contents: "any columns, indexes and data that depended on it",
+      recovery: restoreAdvice(leader.plan, database, ' --to "TIME BEFORE THE LOSS"'),
+    };
+    await createUnlessLost(leader, mend, absent, () => change(each, create));
   }
   const lacking = await client.query<{ name: string; statements: string }>(lackingRights, [extensions]);
   for (const { name, statements } of lacking.rows) {

@@ -1,6 +1,8 @@
 import pg, { type Client } from "pg";
+import type { ClusterSpec } from "../core/spec.ts";
 import { inOne, letConnect, mendRoles, userOf } from "../entrance/roles.ts";
-import type { Mend } from "../health/live.ts";
+import type { Leader, Mend } from "../health/live.ts";
+import { createUnlessLost } from "../health/lost.ts";
 import { limited } from "../nodes/render/patroni.ts";
 import type { RoleSpec } from "./capability.ts";
 
@@ -8,25 +10,37 @@ import type { RoleSpec } from "./capability.ts";
 const replicating = "postgres_cluster_replicating";
 
 /** Brings declared roles to their access, the databases where they may log in, and their number of connections. */
-export async function makeRoles(
-  client: Client,
-  roles: readonly RoleSpec[],
-  passwords: Readonly<Record<string, string>>,
-  mend: Mend,
-): Promise<void> {
+export async function makeRoles(client: Client, leader: Leader, roles: readonly RoleSpec[], mend: Mend): Promise<void> {
   const wanted = roles.filter(({ remove }) => !remove);
   if (wanted.length === 0) return;
   for (const group of [limited, replicating]) {
     const { rowCount } = await client.query("select from pg_roles where rolname = $1", [group]);
     if (rowCount === 0) await mend(`role ${group}`, () => client.query(`create role ${group} nologin`));
   }
+  // Only `granted` roles can be lost: the declaration gives the others all their rights. In a dry run they stay absent.
+  const absentRoles = new Set<string>();
+  for (const { name } of wanted.filter(({ access }) => access === "granted")) {
+    if ((await client.query("select from pg_roles where rolname = $1", [name])).rowCount) continue;
+    absentRoles.add(name);
+    const absent = {
+      name: `role ${name}`,
+      isDeclaredIn: ({ roles }: ClusterSpec) => roles.some((each) => each.name === name && !each.remove),
+      contents: "the privileges that were granted to it",
+    };
+    await createUnlessLost(leader, mend, absent, async () => {
+      await client.query(`create role ${pg.escapeIdentifier(name)}`);
+      absentRoles.delete(name);
+    });
+  }
   await mendRoles(
     client,
-    wanted.map(({ name, access }) => {
-      const user = userOf(name, passwords[name]);
-      // No policy holds for changes from a slot. The first copy of a table would lack the rows that one hides, without an error.
-      return access === "replicate" ? { ...user, needs: { ...user.needs, bypassrls: true } } : user;
-    }),
+    wanted
+      .filter(({ name }) => !absentRoles.has(name))
+      .map(({ name, access }) => {
+        const user = userOf(name, leader.passwords[name]);
+        // No policy holds for changes from a slot. The first copy of a table would lack the rows that one hides, without an error.
+        return access === "replicate" ? { ...user, needs: { ...user.needs, bypassrls: true } } : user;
+      }),
     mend,
   );
   for (const role of wanted) {

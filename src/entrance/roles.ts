@@ -93,7 +93,7 @@ export const inOne = (client: Client, statements: readonly string[]) =>
   client.query(["begin", ...statements, "commit"].join(";\n"));
 
 /**
- * Creates or repairs the cluster's roles, their passwords, and the database with its owner. Patroni itself makes `replicator` and `rewind`, when a cluster begins.
+ * Creates or repairs the cluster's roles, the application's, and their passwords. Patroni itself makes `replicator` and `rewind`, when a cluster begins.
  */
 export async function ensureRoles(
   client: Client,
@@ -120,14 +120,13 @@ export async function ensureRoles(
   await keepSettings(client, "postgres", superuserSettings, mend);
   // A standby asks for the slots that it copies only every half a minute, and begins anew if that session has ended.
   await keepSettings(client, "replicator", ["idle_session_timeout=0"], mend);
-  const { rowCount } = await client.query("select from pg_database where datname = $1", [owner]);
-  if (rowCount === 0) {
-    const name = pg.escapeIdentifier(owner);
-    await mend(`database ${owner}`, () => client.query(`create database ${name} owner ${name}`));
-  }
+}
+
+/** Lets the cluster's own roles connect where they need to. `database`: the application's. */
+export async function ensureAccess(client: Client, database: string, mend: Mend): Promise<void> {
   await letConnect(client, ["backup"], "all", mend);
   await letConnect(client, ["replicator", "rewind", "monitor"], ["postgres"], mend);
-  await letConnect(client, ["monitor"], [owner], mend);
+  await letConnect(client, ["monitor"], [database], mend);
 }
 
 /**

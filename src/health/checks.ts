@@ -40,10 +40,13 @@ function examineLacking({ plan, lacking = {} }: Evidence, { name }: ScopePlan): 
   const found = lacking[name] ?? [];
   const where = plan.scopes.length > 1 ? name : undefined;
   if ("noAnswer" in found) {
-    const what = `not known whether it has what is declared: ${found.noAnswer}`;
+    const what = `the primary's databases, roles and slots could not be compared with the stack file: ${found.noAnswer}`;
     return [note("declared", what, "see what else was found, and look again", where)];
   }
-  return found.length === 0
-    ? []
-    : [fail("declared", `lacks what is declared: ${found.join("; ")}`, runUp(plan), where)];
+  const repairs = found.filter((each) => typeof each === "string");
+  const drift = `differs from the stack file; pending changes: ${repairs.join("; ")}`;
+  return [
+    ...found.filter((each) => typeof each !== "string"),
+    ...(repairs.length === 0 ? [] : [fail("declared", drift, runUp(plan), where)]),
+  ];
 }

@@ -6,7 +6,7 @@ import type { Member, PatroniView } from "../nodes/patroni.ts";
 import type { Packages } from "../place/packages.ts";
 import type { Room } from "../place/room.ts";
 import { ServerUnavailable } from "../place/sql.ts";
-import type { Secrets } from "./finding.ts";
+import type { Finding, Secrets } from "./finding.ts";
 import type { Measures } from "./measures.ts";
 import type { Server } from "./server.ts";
 
@@ -27,7 +27,7 @@ export interface Evidence {
   /** By node, and `arbiter`: how full the disks are with its data. */
   readonly rooms?: Readonly<Record<string, Room | undefined>>;
   /** By scope: what `up` would mend on its leader. */
-  readonly lacking?: Readonly<Record<string, readonly string[] | NoAnswer>>;
+  readonly lacking?: Readonly<Record<string, readonly (string | Finding)[] | NoAnswer>>;
   /** Files in /etc/postgres-cluster that are not as written, by a container that has them. */
   readonly damaged?: Readonly<Record<string, readonly string[]>>;
   /** By node: its server's crashes of the last hour. */

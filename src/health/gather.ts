@@ -20,6 +20,7 @@ import {
   serverOf,
   writableNodes,
 } from "./evidence.ts";
+import type { Finding } from "./finding.ts";
 import type { Mend } from "./live.ts";
 import { readMeasures } from "./measures.ts";
 import { askServer, type Server } from "./server.ts";
@@ -71,8 +72,8 @@ async function whatLeadersLack(
   const found = plan.scopes.map(async (scope) => {
     const [primary] = writableNodes({ servers }, scope);
     if (primary === undefined) return [];
-    const lacking: string[] = [];
-    const note: Mend = async (what) => void lacking.push(what);
+    const lacking: (string | Finding)[] = [];
+    const note: Mend = async (what, _work, fault) => void lacking.push(fault ?? what);
     const asked = Promise.all([
       settleLeader(plan, scope, containerOf(plan, primary), connections, secrets, note),
       ...plan.nodes

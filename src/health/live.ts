@@ -1,6 +1,7 @@
 import type { Client } from "pg";
 import type { Changes, Declared } from "../core/changes/change.ts";
 import type { ClusterPlan, ScopePlan } from "../core/plan.ts";
+import type { ClusterSpec } from "../core/spec.ts";
 import type { Container } from "../place/container.ts";
 import type { Connections } from "../place/sql.ts";
 import type { ThrowAwayContainer } from "../place/throwAway.ts";
@@ -29,8 +30,11 @@ export interface Live {
   settle?(leader: Leader, mend: Mend): Promise<void>;
 }
 
-/** Does what is told, or only notes that it is needed. So nothing is mended that no check sees. */
-export type Mend = (what: string, work: () => Promise<unknown>) => Promise<void>;
+/**
+ * Applies one repair; in a dry run (`status`, `verify`), records it as drift instead. So nothing is repaired that no check sees.
+ * `fault`: what a dry run reports where a plain `up` refuses the repair.
+ */
+export type Mend = (what: string, work: () => Promise<unknown>, fault?: Finding) => Promise<void>;
 
 /** Of one Patroni cluster. */
 export interface Leader {
@@ -42,6 +46,8 @@ export interface Leader {
   /** As superuser, in the database `postgres` or another one. */
   ask<T>(work: (client: Client) => Promise<T>, database?: string): Promise<T>;
   readonly connections: Connections;
+  /** What the last `up` declared; undefined before the first one, and after `destroy`. */
+  lastApplied(): Promise<ClusterSpec | undefined>;
   /** By role; unknown to who only looks. */
   readonly passwords: Readonly<Record<string, string>>;
 }

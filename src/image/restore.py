@@ -2,6 +2,7 @@
 
 import contextlib
 import datetime
+import json
 import math
 import os
 import re
@@ -37,7 +38,11 @@ def copy_of(data: str) -> str:
     return f"{unfinished(data)}/data"
 
 
-class NoBackup(Failure):
+class Uncovered(Failure):
+    """This stanza does not have that moment; that of another version of PostgreSQL may."""
+
+
+class NoBackup(Uncovered):
     """None leads to that moment."""
 
 
@@ -65,9 +70,10 @@ def restore_server(stanza: str, data: str, options: list[str], say: Say) -> str 
         tablespaces.settle(copy, volume, f"{volume}/tablespaces-{int(time.time())}", known)
         os.rename(copy, data)
         return reached
-    except NoBackup:
-        if FOLLOWS in options:
+    except Uncovered as failure:
+        if FOLLOWS in options and isinstance(failure, NoBackup):
             return None
+        say(json.dumps({"uncovered": True}))
         raise
     finally:
         shutil.rmtree(unfinished(data), ignore_errors=True)
@@ -81,6 +87,9 @@ def restore_to_target(stanza: str, data: str, options: list[str], say: Say) -> t
     with Archive(stanza) as archive:
         begun = begun_by(backups)
         timelines = without_former(archive.timelines(), begun)
+        if dropped_name := given.get("before-drop"):
+            at = find_drop(archive, timelines, backups, dropped_name, say)
+            given = {**given, "type": "lsn", "target": at, "target-action": "promote"}
         target = find_target(archive, timelines, given, FOLLOWS in options, say)
         newest = None if target.stops else wal.newest_commit(timelines, target.timeline, archive.last)
         if newest and is_lost(read_conflict(stanza), timelines, begun, target.moment):
@@ -111,7 +120,7 @@ def restore_to_target(stanza: str, data: str, options: list[str], say: Say) -> t
             " is missing or damaged. To restore what it was before, name a moment before the former with --to"
         )
     say(f"the restored data is of {reached}")
-    if dropped := half_dropped():
+    if not dropped_name and (dropped := half_dropped()):
         say(
             f"nobody can use {dropped}: `drop database` had begun by then. To have it, name an earlier moment with --to"
         )
@@ -121,6 +130,32 @@ def restore_to_target(stanza: str, data: str, options: list[str], say: Say) -> t
 def half_dropped() -> str:
     """The names of such databases of the restored server, for a sentence; empty if it has none."""
     return ", ".join(ask("postgres", "select datname from pg_database where datconnlimit = -2"))
+
+
+def find_drop(archive: Archive, timelines: Timelines, backups: list[dict[str, Any]], name: str, say: Say) -> str:
+    """The LSN of the last WAL record before the files of that database were removed. WAL knows a database by its OID alone, which a
+    backup has. For a database that is younger than every backup, this takes the last drop of one that no backup knows."""
+    say(f"looking for `drop database {name}` in the WAL")
+    known: dict[int, str] = {}
+    since = position(backups[-1]["lsn"]["start"]) if backups else 0
+    for backup in reversed(backups):
+        listed = json.loads(pgbackrest(archive.stanza, "info", f"--set={backup['label']}", "--output=json"))
+        known |= {each["oid"]: each["name"] for each in listed[0]["backup"][0]["database-ref"]}
+        if name in known.values():
+            since = position(backup["lsn"]["start"])
+            break
+    timeline = wal.find_newest(archive.lately(timelines), archive.last)
+    history = wal.History(timeline, tuple(sorted(timelines[timeline].former.items())))
+    for number in reversed(range(since // wal.SEGMENT, archive.end(timeline) // wal.SEGMENT)):
+        file = history.file(number)
+        for record in reversed(archive.records(file, "Database")):
+            drop = re.search(r"prev (\S+), desc: DROP dir \d+/(\d+)", record)
+            if drop and known.get(int(drop[2]), None if name in known.values() else name) == name:
+                return drop[1]
+        # One file stays, for a record that continues in it.
+        with contextlib.suppress(FileNotFoundError):
+            os.remove(archive.place(history.file(number + 1)))
+    raise Failure(f"the backups' WAL has no `drop database {name}`: name a moment with --to")
 
 
 class Target(NamedTuple):
@@ -142,7 +177,7 @@ def find_target(archive: Archive, timelines: Timelines, given: Mapping[str, str]
         say(f"looking for the restore point {wanted}")
         found = archive.find_restore_point(wanted, say)
         if found is None:
-            raise Failure(f"there is no restore point {wanted} in the WAL that the repository has")
+            raise Uncovered(f"there is no restore point {wanted} in the WAL that the repository has")
         timeline, at = found
         return Target(timeline, stops=True, position=at)
     if kind == "lsn":
@@ -171,7 +206,7 @@ def find_backup(
     raise NoBackup(
         f"the backup {label} does not lead to that moment: `backups` lists those that there are"
         if label
-        else "there is no backup from before that moment: `backups` says since when there are. Before an upgrade: --postgres"
+        else "there is no backup of this version of PostgreSQL from before that moment: `backups` says what can be restored"
     )
 
 
@@ -201,9 +236,7 @@ def restore(stanza: str, data: str, size: int, options: list[str], say: Say) -> 
 def refuse_follower() -> None:
     """Nodes of an upgrade that only follow lack sequences and large objects, and at first all rows."""
     if ask("postgres", "select current_setting('postgres_cluster.entrance', true)") == ["closed"]:
-        raise Failure(
-            "at that moment, clients wrote to another version of PostgreSQL: name that with --postgres, or another moment with --to"
-        )
+        raise Uncovered("at that moment, clients wrote to another version of PostgreSQL")
 
 
 def leave_publishers() -> None:

@@ -1,4 +1,4 @@
-import { recordOf } from "../apply/first.ts";
+import { recordOf } from "../apply/record.ts";
 import type { Changes, Declared } from "../core/changes/change.ts";
 import { withReplaced } from "../core/changes/codeEdits.ts";
 import { run } from "../core/command.ts";

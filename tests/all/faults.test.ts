@@ -110,8 +110,8 @@ const rounds: readonly Round[] = [
     faults: {
       "a declared extension was dropped": {
         inflict: (on) => on.sql("primary", "drop extension vector", "app"),
-        found: { "declared cluster": /vector/ },
-        repair: (on) => on.cluster.up(),
+        found: { "lost cluster": /extension vector in app existed/ },
+        repair: (on) => on.cluster.up("--allow-data-loss"),
       },
       "a node may use fewer processors than it should": {
         inflict: (on) => on.container("first").update({ CpuPeriod: 100_000, CpuQuota: 50_000 }),

@@ -163,8 +163,8 @@ test("the former nodes go, and nothing of the upgrade stays", async () => {
 test("a moment before is restored from the backups of 17, until those are removed", async () => {
   const copy = `${cluster.name}-before`;
   const options = ["--as", copy, "--to", earlier];
-  expect(await refusalOf(cluster, "restore", ...options)).toContain("clients wrote to another version");
-  await cluster.run("restore", ...options, "--postgres", "17");
+  expect(await refusalOf(cluster, "restore", "--in-place", "--to", earlier)).toContain("--as NEW --postgres 17 --to");
+  expect((await cluster.run("restore", ...options)).stderr).toContain("trying those of PostgreSQL 17");
   const asked = "select split_part(version(), '.', 1), count(*), to_regnamespace('postgres_cluster_upgrade') from item";
   expect(execSync(`docker exec ${copy}-pg-3 psql -XAt app -c "${asked}"`).toString().trim()).toBe(
     "PostgreSQL 17|2000|",

@@ -3,11 +3,20 @@ import { capabilities } from "../../capabilities.ts";
 import { asYaml } from "../asYaml.ts";
 import { keepSettings } from "../settings.ts";
 import type { ClusterSpec } from "../spec.ts";
-import { type BeforeAndAfter, type Change, type Changes, type Declared, ofNodes, worstFirst } from "./change.ts";
+import {
+  type BeforeAndAfter,
+  type Change,
+  type Changes,
+  change,
+  type Declared,
+  ofNodes,
+  worstFirst,
+} from "./change.ts";
 import { clusterEdits, containerEdits, membershipEdits } from "./clusterEdits.ts";
 import { codeEdits } from "./codeEdits.ts";
 import { accessOf, durabilityOf } from "./guarantees.ts";
 import { parameterEdits } from "./parameterEdits.ts";
+import { describeParameterRisks } from "./parameterRisks.ts";
 import { portEdits } from "./portEdits.ts";
 
 export type { Changes, Declared };
@@ -32,7 +41,7 @@ export function compare(before: Declared | undefined, after: Declared | undefine
 
 function wholeStack(before: Declared | undefined, after: Declared | undefined): readonly Change[] {
   const named = (spec: ClusterSpec) => spec.nodes.map(({ name }) => name);
-  if (after) return [{ cost: "create", nodes: named(after.spec), text: `mode ${after.spec.mode}` }];
+  if (after) return change("create", [`mode ${after.spec.mode}`], named(after.spec), describeParameterRisks(after));
   if (!before) return [];
   const danger = "the cluster goes on as it is, and no command finds its stack file any more: destroy it first";
   return [{ cost: "refused", nodes: named(before.spec), text: "the stack file is gone", danger }];

@@ -1,6 +1,5 @@
 import { expect, test } from "vitest";
-import { targetOptions } from "../../../src/backups/restore.ts";
-import { readTarget } from "../../../src/backups/restoreTarget.ts";
+import { readTarget, targetOptions } from "../../../src/backups/restoreTarget.ts";
 
 test("recovery ends where --to says, and goes on from there", () => {
   expect(targetOptions(readTarget("before-release"), "20260101-000000F")).toEqual([

@@ -117,3 +117,23 @@ test("slots are refused where PostgreSQL or the cluster would", () => {
     /pg_cron in app, jobs/,
   );
 });
+
+test.each(["C", "en_US.UTF-8", "hu", "de-AT", "en-u-kn"])("a database can have the locale %s", (locale) => {
+  expect(declared({ databases: [{ name: "shop", locale }] }).spec.databases[0]).toMatchObject({ locale });
+});
+
+test.each(["hu_HU.UTF-8", "de-at", "C'; --"])("the locale %s is refused", (locale) => {
+  expect(() => declared({ databases: [{ name: "shop", locale }] })).toThrow("an ICU language tag");
+});
+
+test("a preview warns once when an HNSW index would not fit into shared memory", () => {
+  const databases = [{ name: "app", extensions: ["vector"] }];
+  const parameters = { maintenance_work_mem: "512MB" };
+  const warnings = (before: Record<string, unknown>, after: Record<string, unknown>) =>
+    compare(declared(before), declared(after)).list.filter(({ danger }) => danger?.includes("resources.shmSize"));
+  expect(warnings({ databases }, { databases, parameters })).toHaveLength(1);
+  expect(warnings({ parameters }, { databases, parameters })).toHaveLength(1);
+  expect(warnings({ databases, parameters }, { databases, parameters })).toEqual([]);
+  expect(warnings({}, { parameters })).toEqual([]);
+  expect(warnings({ databases }, { databases, parameters, resources: { shmSize: "600MB" } })).toEqual([]);
+});

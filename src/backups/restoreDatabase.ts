@@ -1,0 +1,192 @@
+import { text } from "node:stream/consumers";
+import { pipeline } from "node:stream/promises";
+import pg from "pg";
+import { say } from "../apply/environment.ts";
+import { clusterPlan } from "../commands/clusterPlan.ts";
+import { confirm } from "../commands/destroy.ts";
+import { isInteractive } from "../commands/pulumi.ts";
+import { psqlCommand, run } from "../core/command.ts";
+import { paths } from "../core/paths.ts";
+import { type ClusterPlan, entranceScope } from "../core/plan.ts";
+import { otherVersionOf } from "../core/postgres/versions.ts";
+import { UserError } from "../core/userError.ts";
+import { Patroni } from "../nodes/patroni.ts";
+import type { Container } from "../place/container.ts";
+import { psqlSession, withConnection } from "../place/sql.ts";
+import { prepare } from "../toolchain/prepare.ts";
+import { borrowCopy } from "./forUpgrades.ts";
+import { readTarget, targetOptions } from "./restoreTarget.ts";
+
+export interface RestoreDatabaseOptions {
+  readonly stack: string;
+  readonly database: string;
+  /** By default the moment before the database was dropped. */
+  readonly to?: string;
+  readonly backup?: string;
+  readonly yes?: boolean;
+}
+
+/**
+ * Point-in-time recovery of one database. PostgreSQL recovers whole clusters only, so a temporary container does that, and the database is
+ * dumped from there into the running primary. One of that name that exists is renamed, and kept.
+ */
+export async function restoreDatabase(options: RestoreDatabaseOptions): Promise<number> {
+  const { stack, database, to, backup, yes } = options;
+  const target = to === undefined ? undefined : readTarget(to);
+  const plan = await clusterPlan(stack);
+  refuseUnsupported(plan, database);
+  await prepare({ docker: "answers", cluster: stack });
+  const { exists, container } = await inspect(plan, database);
+  const { rows } = await withConnection(container, (client) => client.query(neededSettings));
+  const settings = rows.map(({ option }) => option);
+  if (exists && target === undefined) {
+    throw new UserError(
+      `Database ${database} exists, so say to which moment it is to go back: --to "2026-12-17 10:00"`,
+    );
+  }
+  const goal = target ? `back to ${target.text}` : "as it was when it was dropped";
+  say(`${stack}: database ${database} ${goal}`);
+  const question = `Replace the present database ${database}? It is kept under another name; its clients are cut off until the restore ends.`;
+  if (exists && !yes && isInteractive() && !(await confirm(question))) {
+    say("Nothing was changed.");
+    return 1;
+  }
+  const recovery = [...targetOptions(target, backup), ...(target ? [] : [`--before-drop=${database}`])];
+  await using copy = await borrowCopy(plan, entranceScope(plan), say, recovery);
+  const limit = await openCopy(copy.container, settings, database, target === undefined);
+
+  // Again, because a failover may have happened meanwhile.
+  const primary = await inspect(plan, database);
+  const aside = primary.exists
+    ? `${database.slice(0, 40)}_until_${new Date().toISOString().replaceAll(/\D/g, "").slice(0, 14)}`
+    : "";
+  say(`copying ${database} to ${primary.container.name}`);
+  await transfer(copy.container, primary.container, { database, aside, limit });
+  process.stdout.write(`Database ${database} is restored. The other databases were not touched.\n`);
+  if (aside) {
+    const drop = psqlCommand(primary.container.commands.psql, "postgres", [
+      `drop database ${pg.escapeIdentifier(aside)}`,
+    ]);
+    process.stdout.write(`Its former contents are in the database ${aside}. When you no longer need them: ${drop}\n`);
+  }
+  return 0;
+}
+
+function refuseUnsupported(plan: ClusterPlan, database: string): void {
+  const { stack } = plan;
+  const asNew = `${run("restore")} --stack ${stack} --as NEW --to TIME`;
+  if (!plan.backups) throw new UserError(`Stack ${stack} has no backups: its \`backups\` are turned off.`);
+  if (["postgres", "template0", "template1"].includes(database)) {
+    throw new UserError(`The cluster itself uses the database ${database}. Restore it into a new stack: ${asNew}`);
+  }
+  if (plan.logical && database === plan.database) {
+    throw new UserError(
+      `${database} is published, and its subscribers have to go back with it: use --in-place instead of --database.`,
+    );
+  }
+  if (otherVersionOf(plan))
+    throw new UserError(`Stack ${stack} is being upgraded. End that first, or restore into a new stack: ${asNew}`);
+}
+
+/** Throws a UserError if there is no primary, or if logical replication uses the database: that would go on with the renamed one. */
+async function inspect(plan: ClusterPlan, database: string): Promise<{ container: Container; exists: boolean }> {
+  const patroni = new Patroni(plan, entranceScope(plan));
+  const leader = await patroni.leader();
+  if (leader === undefined) {
+    throw new UserError(
+      `Stack ${plan.stack} has no running primary. Start it with \`up\`, or restore all of it with --in-place.`,
+    );
+  }
+  const container = patroni.container(leader.name);
+  const query = `select array(select slot_name::text from pg_replication_slots where database = datname) as slots,
+    exists (select from pg_subscription where subdbid = d.oid) as subscribes from pg_database d where datname = $1`;
+  const [found] = (await withConnection(container, (client) => client.query(query, [database]))).rows;
+  if (found?.subscribes)
+    throw new UserError(`Database ${database} has a subscription, as during \`import --follow\`. End that first.`);
+  if (found?.slots.length > 0) {
+    const drops = found.slots.map((slot: string) => `select pg_drop_replication_slot('${slot}')`);
+    throw new UserError(
+      `Database ${database} has replication slots, whose consumers can't follow it back in time. Stop them, and drop the slots: ${psqlCommand(container.commands.psql, "postgres", drops)}`,
+    );
+  }
+  return { container, exists: found !== undefined };
+}
+
+/** What a server needs to start on this cluster's data, and to dump all of its tables. */
+const neededSettings = `select format('--%s=%s', name, setting) as option from pg_settings where name in ('shared_preload_libraries',
+  'wal_level', 'max_connections', 'max_locks_per_transaction', 'max_prepared_transactions', 'max_replication_slots')`;
+
+/** The copy's server runs no jobs, archives nothing, and has no network listener. */
+const startCopy = `set -e; data=${paths.data}
+echo 'local all all trust' > $data/pg_hba.conf
+: > $data/postgresql.conf > $data/postgresql.auto.conf
+pg_ctl start --silent --wait -D $data -l /tmp/log -o "\${*@Q} --listen_addresses= --max_worker_processes=0 --unix_socket_directories=${paths.socketDirectory}" ||
+  { tail -n 5 /tmp/log >&2; exit 1; }`;
+
+/**
+ * Starts the restored server, and closes the database for all but superusers: the dump carries that over, so that no client sees a
+ * half-restored database. Returns the connection limit that it had.
+ */
+async function openCopy(
+  copy: Container,
+  settings: readonly string[],
+  database: string,
+  isBeforeDrop: boolean,
+): Promise<number> {
+  await copy.run(["bash", "-c", startCopy, "start", ...settings]);
+  return withConnection(copy, async (client) => {
+    const { rows } = await client.query("select datname as name, datconnlimit as limit from pg_database");
+    const found = rows.find(({ name }) => name === database);
+    // `drop database` first marks the database as invalid with this limit, and removes its files with a later WAL record.
+    const isDropping = found?.limit === -2;
+    if (found === undefined || (isDropping && !isBeforeDrop)) {
+      const others = rows.filter((each) => each !== found).map(({ name }) => name);
+      throw new UserError(
+        `At that moment there was no database ${database}, only ${others.join(", ")}. Nothing was changed. Name another moment with --to.`,
+      );
+    }
+    await client.query("update pg_database set datconnlimit = 0, datallowconn = true where datname = $1", [database]);
+    return isDropping ? -1 : found.limit;
+  });
+}
+
+/**
+ * Runs in the primary's container, so that it also cleans up when this process dies. Only the stream's last statement opens the
+ * database: one that is still closed afterwards is incomplete.
+ */
+const receive = `${psqlSession}; PGOPTIONS+=" -c statement_timeout=0 -c timescaledb.restoring=on"
+sql() { psql -XAtq -v ON_ERROR_STOP=1 -v name="$name" -v aside="$aside" postgres; }
+name=$1 aside=$2
+[ -z "$aside" ] || sql > /dev/null <<'SQL' || { sql <<< 'alter database :"name" allow_connections true'; exit 1; }
+alter database :"name" allow_connections false;
+select pg_terminate_backend(pid, 5000) from pg_stat_activity where datname = :'name';
+alter database :"name" rename to :"aside";
+alter database :"aside" allow_connections true;
+SQL
+before=$(sql <<< "select oid from pg_database where datname = :'name'")
+[ -z "$before" ] || { echo "database $name was created meanwhile" >&2; exit 1; }
+said=$(psql -XAtq -v ON_ERROR_STOP=1 postgres | tail -n 1)
+[ "$said" = restored ] && echo restored && exit
+sql <<< 'drop database if exists :"name" with (force)'
+[ -z "$aside" ] || sql <<< 'alter database :"aside" rename to :"name"'`;
+
+interface Transfer {
+  readonly database: string;
+  /** The new name of the present database; empty if there is none. */
+  readonly aside: string;
+  readonly limit: number;
+}
+
+async function transfer(copy: Container, primary: Container, { database, aside, limit }: Transfer): Promise<void> {
+  const last = `analyze;\nalter database ${pg.escapeIdentifier(database)} connection limit ${limit};\nselect 'restored';`;
+  const send = `${psqlSession}; PGDATABASE=$1 pg_dump --create --no-subscriptions && printf '%s\\n' "$2"`;
+  const from = await copy.open(["bash", "-c", send, "send", database, last]);
+  const to = await primary.open(["bash", "-c", receive, "receive", database, aside]);
+  const complaints = Promise.all([text(from.errors), text(to.errors)]);
+  const answer = text(to.output).finally(() => from.input.destroy());
+  // A receiver that fails closes its input early, and says why.
+  const broken = await pipeline(from.output, to.input).catch((error: Error) => error.message);
+  if ((await answer).trim() === "restored") return;
+  const why = (await complaints).join("").trim() || broken;
+  throw new UserError(`Database ${database} could not be copied, and is as it was before:\n${why}`);
+}
