@@ -188,5 +188,7 @@ async function transfer(copy: Container, primary: Container, { database, aside, 
   const broken = await pipeline(from.output, to.input).catch((error: Error) => error.message);
   if ((await answer).trim() === "restored") return;
   const why = (await complaints).join("").trim() || broken;
-  throw new UserError(`Database ${database} could not be copied, and is as it was before:\n${why}`);
+  throw new UserError(
+    `Database ${database} could not be copied, and is as it was before:\n${why}\nRemove that cause, or restore a physical copy with --as NEW, and \`import\` the database from there.`,
+  );
 }

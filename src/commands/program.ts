@@ -229,7 +229,11 @@ function createProgram(done: (exitCode: number) => void): Command {
       const { psql } = await import("./psql.ts");
       done(await psql({ stack: await requireStack(stack, true), ...options, rest: command.args }));
     });
-  stackVerb("url", "Print a connection string, with its password.", "0 printed; 1 an error.")
+  stackVerb(
+    "url",
+    "Print a connection string, with its password. In $(…), npm run needs --silent.",
+    "0 printed; 1 an error.",
+  )
     .addOption(new Option("--pooled", "through the pool (`pooling` in the stack file)").conflicts("readOnly"))
     .option("--read-only", "to any healthy standby")
     .option("--container", "for a container in the cluster's Docker network")

@@ -5,9 +5,13 @@ import { addressOf, paths } from "../core/paths.ts";
 import { type ClusterPlan, entranceScope } from "../core/plan.ts";
 import { UserError } from "../core/userError.ts";
 import { chooseLogin, type LoginOptions } from "../entrance/login.ts";
-import { leads, Patroni } from "../nodes/patroni.ts";
+import { Patroni } from "../nodes/patroni.ts";
 import { containerOf } from "../place/cluster.ts";
+import { unlessEnded } from "../place/container.ts";
+import { Shell } from "../place/shell.ts";
+import { psqlSession } from "../place/sql.ts";
 import { type Attached, runAttached } from "../place/terminal.ts";
+import { until } from "../place/until.ts";
 import { prepare } from "../toolchain/prepare.ts";
 import { appliedCluster, prepareApplied } from "./applied.ts";
 import { runningPlan } from "./clusterPlan.ts";
@@ -73,14 +77,21 @@ async function chooseNode(plan: ClusterPlan, { node, readOnly }: PsqlOptions): P
     throw new UserError(`Stack ${plan.stack} has no node ${node}. Its nodes: ${names.join(", ")}.`);
   }
   const patroni = new Patroni(plan, entranceScope(plan));
-  const members = readOnly ? ((await patroni.members()) ?? []) : [];
-  const standby = members.find((member) => !leads(member) && member.state === "streaming");
-  const chosen = readOnly ? standby : await patroni.leader();
-  if (chosen !== undefined) return chosen.name;
+  const standby = async () => (await patroni.members())?.find(({ state }) => state === "streaming")?.name;
+  const primary = async () => {
+    const leader = (await patroni.leader())?.name;
+    // Patroni names a leader before it is promoted, and for a moment after it has died.
+    const inRecovery = `${psqlSession}; psql -XAtc "select pg_is_in_recovery()"`;
+    const said = leader && (await Shell.in(containerOf(plan, leader)).run(inRecovery).catch(unlessEnded));
+    return said && said.stdout !== "t" ? leader : undefined;
+  };
   const lacking = readOnly ? "no standby that streams from its primary" : "no running primary";
-  throw new UserError(
-    `Stack ${plan.stack} has ${lacking}. Choose a node with --node (${names.join(", ")}), or see what is wrong: ${run("status")} --stack ${plan.stack}`,
-  );
+  const advice = `Choose a node with --node (${names.join(", ")}), or see what is wrong: ${run("status")} --stack ${plan.stack}`;
+  return until(readOnly ? standby : primary, {
+    timeout: 10_000, // longer than a failover takes
+    interval: 200,
+    onTimeout: () => new UserError(`Stack ${plan.stack} has ${lacking}. ${advice}`),
+  });
 }
 
 /** psql can't open this machine's files, so the script of `-f FILE` has to reach it through standard input. */

@@ -6,8 +6,7 @@ export const isInstalled = import.meta.dirname.includes("/node_modules/");
 /** A command as its user types it; options follow. */
 export function run(verb: string): string {
   if (isInstalled && !hasScript(verb)) return `npx postgres-cluster ${verb}`;
-  // The output of these two is read by a shell, so npm must not add its own lines.
-  return ["env", "url"].includes(verb) ? `npm run --silent ${verb} --` : `npm run ${verb} --`;
+  return verb === "env" ? "npm run --silent env --" : `npm run ${verb} --`;
 }
 
 /** Whether the package.json beside this installation has the script that `init` writes for a command. */

@@ -1,7 +1,7 @@
 import { execFile } from "node:child_process";
 import { cpSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { until } from "../../src/place/until.ts";
@@ -174,7 +174,7 @@ test("a program of one's own: two clusters in a stack, and a container that uses
   cpSync(join(projectDir, "examples/shop"), folder.path, { recursive: true });
   const [first, second] = [await freePorts(), await freePorts()];
   folder.edit("index.ts", ["5460", String(first)], ["5462", String(second)]);
-  folder.edit("package.json", ['"*"', JSON.stringify(`file:${tarball}`)]);
+  folder.edit("package.json", [`../../${basename(tarball)}`, tarball]);
   await folder.shell("npm install --no-audit");
   const pulumi = (command: string) => folder.shell(`eval "$(npx postgres-cluster env)"; pulumi ${command}`);
   await pulumi(`stack init ${name}`);

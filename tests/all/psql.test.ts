@@ -59,6 +59,8 @@ test("a script comes from a file of this machine or a pipe, and psql's exit code
   const failed = await cluster.try("psql", "--", "-v", "ON_ERROR_STOP=1", "-Atf", "it's.sql");
   expect(failed).toMatchObject({ exitCode: 3, stdout: "größe $HOME\n", stderr: expect.stringContaining("missing") });
   const psql = `npm run --silent psql -- --stack ${cluster.name} -- -qAt`;
+  // An input that stays open, as in a CI job, must not keep the command from ending.
+  expect(await cluster.paste(`mkfifo open; ${psql} -c 'select 1' <> open`)).toBe("1\n");
   const copy = "-c 'create temp table t (n bigint)' -c 'copy t from stdin' -c 'copy t to stdout'";
   expect(await cluster.paste(`seq 300000 | ${psql} ${copy} | cmp - <(seq 300000) && echo equal`)).toBe("equal\n");
 });

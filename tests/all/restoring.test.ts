@@ -1,4 +1,3 @@
-import { execFileSync } from "node:child_process";
 import { chownSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -74,10 +73,8 @@ test("after several promotions, that moment comes back; and what a dropped table
   const text = readFileSync(join(projectDir, "docs/restoring.md"), "utf8");
   const [, section = ""] = /^## One table$(.*?)^## /ms.exec(text) ?? [];
   const commands = [...section.matchAll(/^```sh\n(.*?)^```/gms)].map(([, command]) => command).join("");
-  const script = commands
-    .replace("recovered-pg-1", `${copy}-pg-1`)
-    .replace("quorum-pg-1", `${cluster.name}-${await cluster.primary()}`);
-  execFileSync("bash", ["-euo", "pipefail", "-c", script], { cwd: cluster.directory });
+  const script = commands.replace("recovered-pg-1", `${copy}-pg-1`).replaceAll("quorum", cluster.name);
+  await cluster.paste(`set -euo pipefail; ${script}`);
   expect(await onPrimary("select from totals")).toHaveLength(10);
   await expect(onPrimary("insert into orders values (11, 999)")).rejects.toThrow(/foreign key/);
 });
