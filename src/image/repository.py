@@ -10,6 +10,7 @@ import tempfile
 import time
 import urllib.parse
 import uuid
+from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from programs import UNHURRIED, Failure, execute, read_text, run, write_text
@@ -38,6 +39,9 @@ MEANINGS = {
 # Of `pgbackrest info`: it has never had this stanza, or no file says any longer what it has.
 NEW, EMPTIED, UNREADABLE = 1, 3, 99
 
+# Seconds before each further attempt of a command that a bucket has throttled.
+BACKOFF = (1, 2, 4, 8, 16, 30)
+
 megabytes = lambda size: f"{size / 1e6:.1f} MB"
 
 
@@ -50,6 +54,19 @@ class Lead(NamedTuple):
 
 class Unreachable(Failure):
     """Nobody answers, or not yet."""
+
+
+class Throttled(Failure):
+    """A bucket has answered 429 or 408. pgBackRest retries those requests itself only since 2.57, and Debian 13 has 2.55."""
+
+
+def with_backoff(attempt: Callable[[], str]) -> str:
+    """Repeats a throttled command for about a minute."""
+    for pause in BACKOFF:
+        with contextlib.suppress(Throttled):
+            return attempt()
+        time.sleep(pause)
+    return attempt()
 
 
 def explained(said: str, everything: str = "") -> Failure:
@@ -71,7 +88,8 @@ def refusal(said: str) -> Failure | None:
     ]
     what = f"{request[1] if request else 'a request'}: {': '.join(reasons) or status[2] or status[1]}"
     if status[1] != "403":
-        return Failure(f"the bucket refuses {what}", "bucket")
+        kind = Throttled if status[1] in ("408", "429") else Failure
+        return kind(f"the bucket refuses {what}", "bucket")
     key = s3_key()
     return Failure(f"the bucket refuses the key{f' {key}' if key else ''}: {what}", "key")
 
@@ -164,10 +182,20 @@ def refuses_links() -> bool:
 def pgbackrest(stanza: str, command: str, *options: str, **how: Any) -> str:
     if command in ("backup", "expire") and refuses_links():
         options = (*options, "--repo1-type=cifs")  # or each would fail at its end, where it makes the link `latest`
-    try:
-        return run("pgbackrest", command, f"--stanza={stanza}", *options, **how)
-    except Failure as failure:
-        raise explained(str(failure), failure.said) from failure
+
+    def attempt() -> str:
+        try:
+            said = run("pgbackrest", command, f"--stanza={stanza}", *options, **how)
+        except Failure as failure:
+            raise explained(str(failure), failure.said) from failure
+        if command == "info":  # it succeeds even if it can't read the repository
+            (found,) = json.loads(said, strict=False)
+            if found["status"]["code"] == UNREADABLE:
+                raise explained(found["repo"][0]["status"]["message"])
+        return said
+
+    # A restore can't begin again in the folder that it has half filled.
+    return attempt() if command == "restore" or "timeout" in how else with_backoff(attempt)
 
 
 def listed(stanza: str, path: str, *options: str, **how: Any) -> dict[str, Any]:
@@ -180,8 +208,6 @@ def described(stanza: str, **how: Any) -> dict[str, Any]:
     """By pgBackRest, from its own files alone: of the present database, if others had this name before. Raises Failure if it can't read
     them."""
     (found,) = json.loads(pgbackrest(stanza, "info", "--output=json", **how), strict=False)
-    if found["status"]["code"] == UNREADABLE:
-        raise explained(found["repo"][0]["status"]["message"])
     for kind in ("archive", "backup"):
         found[kind] = [each for each in found[kind] if each["database"]["id"] == found["db"][-1]["id"]]
     return found
@@ -317,10 +343,14 @@ def archive(stanza: str, name: str, content: bytes) -> None:
 
 def read_file(stanza: str, path: str, *options: str) -> str:
     """Of the repository; empty if it is not there."""
-    done = execute("pgbackrest", "repo-get", f"--stanza={stanza}", "--ignore-missing", *options, path)
-    if done.returncode > 1:
-        raise explained(f"pgbackrest repo-get: {done.stderr.strip()}")
-    return done.stdout
+
+    def attempt() -> str:
+        done = execute("pgbackrest", "repo-get", f"--stanza={stanza}", "--ignore-missing", *options, path)
+        if done.returncode > 1:
+            raise explained(f"pgbackrest repo-get: {done.stderr.strip()}")
+        return done.stdout
+
+    return with_backoff(attempt)
 
 
 def lacks_wal(found: dict[str, Any], after: str, until: str | None = None) -> bool:

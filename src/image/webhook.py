@@ -67,6 +67,8 @@ def post(url: str, message: Message, authority: str = "", timeout: float = 10) -
     context = ssl.create_default_context()
     if authority:
         context.load_verify_locations(cadata=authority)
+        # Python 3.13 is stricter than curl: it rejects a CA from plain `openssl req -x509`, which has no key usage extension.
+        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     opener = urllib.request.build_opener(Direct, urllib.request.HTTPSHandler(context=context))
     with opener.open(request, timeout=timeout) as answer:
         answer.read(1000)
