@@ -75,7 +75,7 @@ async function downloadCli(home: string, progress: Progress): Promise<string> {
     try {
       await runCommand(process.execPath, [launcher, "version"], {
         // NODE_USE_ENV_PROXY makes the launcher's own requests honour HTTPS_PROXY, as those of its installer do.
-        env: { ...process.env, PULUMI_HOME: home, NODE_USE_ENV_PROXY: "1" },
+        env: { ...process.env, PULUMI_HOME: home, PULUMI_VERSION: pulumiVersion, NODE_USE_ENV_PROXY: "1" },
         timeout: downloadTimeout,
         signal: AbortSignal.any([silence.signal, ...(signal ? [signal] : [])]),
         onLine: (line) => {
@@ -87,9 +87,9 @@ async function downloadCli(home: string, progress: Progress): Promise<string> {
     } catch (error) {
       if (!(error instanceof CommandError)) throw error;
       const silent = `get.pulumi.com did not answer within ${answerTimeout / 1000} s`;
-      throw new CommandError(
-        silence.signal.aborted ? silent : `the launcher of npm's "pulumi" says: ${lastLine(error)}`,
-      );
+      // If its installer fails, as without curl, the reason is in the line before the launcher's "Command failed".
+      const reason = lastLine(new Error(error.message.replace(/\n.*Command failed.*\s*$/, "")));
+      throw new CommandError(silence.signal.aborted ? silent : `the launcher of npm's "pulumi" says: ${reason}`);
     } finally {
       clearTimeout(timer);
     }
