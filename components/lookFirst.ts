@@ -15,10 +15,13 @@ import { renderChanges } from "../src/core/changes/review.ts";
 import { UserError } from "../src/core/userError.ts";
 import { imageOf } from "../src/place/buildImage.ts";
 import { anyHasNodes, enginesOf } from "../src/place/cluster.ts";
+import { restoreImageTags } from "../src/place/images.ts";
 import { refuseWithoutNetwork } from "../src/place/network.ts";
+import { checkHosts } from "../src/place/supportedEngine.ts";
 import { findDockerHost } from "../src/toolchain/engine.ts";
 import { type InProgram, refuseRenamed, whyReplacing } from "../src/toolchain/moved.ts";
 import { madeByOthers, refuseOlder, refuseStrange, withOthers } from "../src/toolchain/otherState.ts";
+import { refuseOtherProject } from "../src/toolchain/ownership.ts";
 import { recordedState, removeForgotten } from "../src/toolchain/recover.ts";
 import { refuseOtherEngine } from "../src/toolchain/sameEngine.ts";
 import type { StackState } from "../src/toolchain/state.ts";
@@ -42,6 +45,7 @@ export interface Known {
  * what was stopped. Returns what was found wrong, for the hooks that mend the rest, and what it has said.
  */
 export async function lookFirst(declared: Declared, known: Known): Promise<Looked> {
+  for (const warning of await checkHosts(declared.spec.hosts).catch(refuse)) await pulumi.log.warn(warning);
   const found = process.env[lookedAt];
   if (found === onlyImage) return { found: "" };
   try {
@@ -63,6 +67,7 @@ async function look(declared: Declared, known: Known): Promise<Looked> {
     foresee(declared, imageOf(spec).name, { isPreview }),
   ]);
   const { refusal, losses, changes, found } = foreseen;
+  await refuseOtherProject(plan.stack, { hosts: plan.hosts, resources: state?.resources });
   if (state) await refuseUnfitting(state, declared, known);
   if (refusal) throw new UserError(`${plan.stack}: ${refusal}\nNothing was changed.`);
   if (losses.length > 0 && !process.env[allowDataLoss]) {
@@ -113,5 +118,6 @@ async function refuseUnfitting(state: StackState, declared: Declared, { prefix, 
 
 async function makeReady({ plan, spec }: Declared): Promise<void> {
   if (!isSpread(spec)) await refuseWithoutNetwork(plan.network, spec.subnet);
+  await restoreImageTags(plan);
   await bringBack(plan, (line) => void pulumi.log.info(line));
 }

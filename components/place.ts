@@ -7,7 +7,7 @@ import type { ClusterSpec, HostSpec } from "../src/core/spec.ts";
 import { imageOf, sourcesOfImage } from "../src/place/buildImage.ts";
 import { whySilent } from "../src/place/cluster.ts";
 import { engineAt, sshOptions } from "../src/place/engineAt.ts";
-import { imageId, keptImage as imageToKeep, renewPool } from "../src/place/images.ts";
+import { keptImage as imageToKeep, renewPool } from "../src/place/images.ts";
 import { labelsOf } from "./containers.ts";
 import { runHook } from "./hook.ts";
 import { refuse } from "./refuse.ts";
@@ -46,7 +46,7 @@ export class Place {
   /** Those that are here. */
   readonly containers: readonly ContainerPlan[];
   readonly network: docker.Network;
-  /** Its id. */
+  /** Its name, which is the same on every host. */
   readonly image: pulumi.Output<string>;
   /** During an upgrade, that with the other version of PostgreSQL. */
   readonly otherImage: pulumi.Output<string> | undefined;
@@ -83,9 +83,8 @@ export class Place {
     const other = otherVersionOf(spec);
     const versions = [spec, ...(other ? [{ ...spec, postgres: other }] : [])];
     this.imageHooks = host.docker ? versions.map((each) => this.copyImage(each, former)) : [];
-    const images = versions.map((each, index) =>
-      this.imageHooks[index] ? this.copied(each, this.imageHooks[index].stdout) : this.buildImage(each),
-    );
+    // Containers wait for the hook that writes their files, and that one for those which copy images.
+    const images = versions.map((each) => (host.docker ? pulumi.output(imageOf(each).name) : this.buildImage(each)));
     this.image = images[0]!;
     this.otherImage = images[1];
     this.config = this.volume(this.name("config"), plan.configVolume);
@@ -138,7 +137,7 @@ export class Place {
     return pulumi.output(this.environment.DOCKER_HOST).apply((host) => host || undefined);
   }
 
-  /** Empty, unless the host does not answer: once it does, it gets its files. */
+  /** Empty, unless the host does not answer: once it does, it gets its image and its files. */
   get away(): pulumi.Output<string> {
     return this.engine.apply(async (host) => ((await whySilent(engineAt(host))) === undefined ? "" : "yes"));
   }
@@ -149,27 +148,12 @@ export class Place {
     return this.name(isOther ? `image-${versionOf(spec)}` : "image");
   }
 
+  /** The provider only finds the image. Given `build`, it would build again whenever an upgrade makes `image-18` the `image`. */
   private buildImage(spec: ClusterSpec): pulumi.Output<string> {
     const image = imageOf(spec);
-    const built = () => this.engine.apply((host) => showBuild(engineAt(host), image).catch(refuse));
-    return new docker.RemoteImage(
-      this.imageName(spec),
-      { name: pulumi.runtime.isDryRun() ? image.name : built(), build: image.build, keepLocally: true },
-      this.whole.part,
-    ).imageId;
-  }
-
-  /**
-   * A hook that is to run again, because a host is reached in another way, has no output in a preview, which would then replace every
-   * container. So a preview takes the image that is there.
-   */
-  private copied(spec: ClusterSpec, id: pulumi.Output<string>): pulumi.Output<string> {
-    if (!pulumi.runtime.isDryRun()) return id;
-    const { name } = imageOf(spec);
-    const there = this.engine.apply((host) =>
-      imageId(engineAt(host, { timeout: 10_000 }), name).catch(() => undefined),
-    );
-    return there.apply((found) => pulumi.output(found ?? id));
+    const built = () => this.whole.host.apply((host) => showBuild(engineAt(host), image).catch(refuse));
+    const name = pulumi.runtime.isDryRun() ? image.name : built();
+    return new docker.RemoteImage(this.imageName(spec), { name, keepLocally: true }, this.whole.part).name;
   }
 
   /** The same one on every host: built anew, its packages would be of another day. */
@@ -177,6 +161,7 @@ export class Place {
     const environment = {
       IMAGE: JSON.stringify(imageOf(spec)),
       FOUND: this.whole.found,
+      AWAY: this.away,
       OTHERS: former.map(({ host }) => host.docker).join(" "),
       ...this.environment,
     };

@@ -1,9 +1,11 @@
+import { text } from "node:stream/consumers";
 import type Docker from "dockerode";
 import { UserError } from "../core/userError.ts";
 import { buildImage, type ImageBuild } from "../place/buildImage.ts";
 import { whySilent } from "../place/cluster.ts";
 import { engineAt } from "../place/engineAt.ts";
 import { imageId } from "../place/images.ts";
+import { checkEngine } from "../place/supportedEngine.ts";
 import { required, say } from "./environment.ts";
 
 /** The Engine of the machine where `up` runs, if it has one: its own network and cache are better than a database host's. */
@@ -11,24 +13,16 @@ const local = "unix:///var/run/docker.sock";
 
 /**
  * Gives the Engine of a host the cluster's image: a copy of the one that another host or this machine has, where it is built
- * if nobody has it. Prints its id there.
+ * if nobody has it. Prints its name.
  */
 export async function provideImage(): Promise<void> {
   const image: ImageBuild = JSON.parse(required("IMAGE"));
   const here = engineAt();
   const others = required("OTHERS").split(" ").filter(Boolean);
   const silence = await whySilent(here);
-  if (silence) {
-    const other = await findSource(image.name, others);
-    if (other === undefined) throw new UserError(`Nobody who answers has the image ${image.name}: ${silence}`);
-    say(`this host does not answer, and keeps the image that it has: ${silence}`);
-    process.stdout.write((await imageId(other, image.name))!);
-    return;
-  }
-  await bringImage(here, image, others, say);
-  const id = await imageId(here, image.name);
-  if (id === undefined) throw new Error(`the Engine has not got the image ${image.name}`);
-  process.stdout.write(id);
+  if (silence) say(`this host does not answer, and keeps the image that it has: ${silence}`);
+  else await bringImage(here, image, others, say);
+  process.stdout.write(image.name);
 }
 
 /** `others`: Engines of the cluster's hosts, as in DOCKER_HOST. */
@@ -40,27 +34,32 @@ export async function bringImage(
 ): Promise<void> {
   const { name } = image;
   if (await imageId(here, name)) return;
-  const source = (await findSource(name, others)) ?? (await answers(local)) ?? here;
+  const { architecture } = await checkEngine(here);
+  const source = (await findSource(name, others, architecture)) ?? (await suitable(local, architecture)) ?? here;
   if ((await imageId(source, name)) === undefined) await buildImage(source, image, tell);
   if (await imageId(here, name)) return;
   tell("copies the image");
   const answer = await here.loadImage(await source.getImage(name).get());
-  await new Promise<void>((resolve, reject) => answer.on("error", reject).on("end", resolve).resume());
+  // An Engine that can't load it, as with a full disk, says so only within its answer.
+  const said = await text(answer);
+  if ((await imageId(here, name)) === undefined) {
+    throw new UserError(`The image ${name} could not be copied to this host: ${said.trim().split("\n").at(-1)}`);
+  }
 }
 
-async function findSource(name: string, others: readonly string[]): Promise<Docker | undefined> {
+async function findSource(name: string, others: readonly string[], architecture: string): Promise<Docker | undefined> {
   for (const other of [local, ...others]) {
-    const engine = await answers(other);
+    const engine = await suitable(other, architecture);
     if (engine && (await imageId(engine, name)) !== undefined) return engine;
   }
   return undefined;
 }
 
-/** One that is away has no image to give. */
-async function answers(address: string): Promise<Docker | undefined> {
+/** Undefined for an Engine that is away, unsupported, or on another kind of processor, as an arm64 laptop is for amd64 servers. */
+async function suitable(address: string, architecture: string): Promise<Docker | undefined> {
   const engine = engineAt(address);
-  return engine.ping().then(
-    () => engine,
+  return checkEngine(engine).then(
+    (found) => (found.architecture === architecture ? engine : undefined),
     () => undefined,
   );
 }

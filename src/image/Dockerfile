@@ -71,5 +71,5 @@ COPY --chmod=755 *.py /usr/local/lib/postgres-cluster/
 USER root
 RUN python3 -m compileall -q /usr/local/lib/postgres-cluster
 USER postgres
-# A Patroni in which something has moved ends the build, and not the nodes after an update.
-RUN /usr/local/lib/postgres-cluster/fit.py && rm -r /run/postgresql/upstream
+# A Patroni in which something has moved ends the build, and not the nodes after an update. It starts an etcd, which no proxy reaches.
+RUN no_proxy='*' NO_PROXY='*' /usr/local/lib/postgres-cluster/fit.py && rm -r /run/postgresql/upstream

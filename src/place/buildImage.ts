@@ -7,6 +7,8 @@ import { type Built, buildArgsOf } from "../core/buildArgs.ts";
 import { versionOf } from "../core/postgres/versions.ts";
 import type { ClusterSpec } from "../core/spec.ts";
 import { ours } from "../toolchain/project.ts";
+import { proxyVariables } from "./dockerConfig.ts";
+import { engineAddressOf } from "./engineAt.ts";
 
 /** A variable that names another base image than Debian's own. With a version of PostgreSQL behind it (`…_18`), only for that. */
 export const baseImage = "POSTGRES_CLUSTER_BASE_IMAGE";
@@ -22,7 +24,7 @@ export function allBuildArgsOf(spec: Built): Readonly<Record<string, string>> {
 
 /**
  * Built from `image/`, and tagged with a hash of its sources. Each stack has its own tag: a rebuild for another stack
- * would move it, and a refresh would want to replace this stack's containers.
+ * would move it to other packages.
  */
 export function imageOf(spec: Built & Pick<ClusterSpec, "stack">) {
   const context = ours("image");
@@ -52,17 +54,14 @@ export interface ImageBuild {
   };
 }
 
-/** A variable that tells Pulumi's program that the plugin which builds images shows each step. The official one says nothing. */
-export const showsSteps = "POSTGRES_CLUSTER_BUILD_SHOWS_STEPS";
-
 /** Lines that an error repeats. */
 const linesInError = 30;
 /** Between two lines of one step, in milliseconds. */
 const pace = 1000;
 
 /**
- * Builds and tags an image with BuildKit, as Pulumi's official provider does: whoever builds it first, the other one then has
- * each step in its cache. `say` gets each step as it begins, and of what it prints a line a second. A failed build throws an
+ * Builds and tags an image with BuildKit, through the proxies that `docker build` would use; they are no part of the
+ * image or of its cache key. `say` gets each step as it begins, and of what it prints a line a second. A failed build throws an
  * error with the last lines.
  */
 export async function buildImage(
@@ -88,7 +87,7 @@ export async function buildImage(
     {
       t: name,
       dockerfile: dockerfile ?? "Dockerfile",
-      buildargs: { ...buildArgs },
+      buildargs: { ...proxyVariables(engineAddressOf(engine)), ...buildArgs },
       version: "2",
       ...(signal && { abortSignal: signal }),
     },

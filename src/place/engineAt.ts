@@ -18,8 +18,19 @@ export const hostInUse = () => chosen.getStore() || process.env.DOCKER_HOST;
 /** For all that `work` does, this is the Engine in use: a program may have its clusters on several. */
 export const onEngine = <T>(host: string | undefined, work: () => Promise<T>) => chosen.run(host, work);
 
+const addresses = new WeakMap<Docker, string | undefined>();
+
+/** As in DOCKER_HOST; undefined for the default socket. */
+export const engineAddressOf = (engine: Docker): string | undefined => addresses.get(engine);
+
 /** The Engine at an address as DOCKER_HOST may have it; by default the one in use. */
 export function engineAt(host = hostInUse(), options: Docker.DockerOptions = {}): Docker {
+  const engine = clientFor(host, options);
+  addresses.set(engine, host);
+  return engine;
+}
+
+function clientFor(host: string | undefined, options: Docker.DockerOptions): Docker {
   if (host?.startsWith("ssh://")) {
     const over = { protocol: "http", host: "docker", agent: agentTo(host) } as const; // the typings lack `agent`
     return new Docker({ ...over, ...options });

@@ -1,7 +1,10 @@
+import { quoted } from "../core/command.ts";
 import { paths } from "../core/paths.ts";
 import type { ClusterPlan } from "../core/plan.ts";
 import { containerOf } from "./cluster.ts";
 import { unlessSilent } from "./container.ts";
+import { proxyVariables } from "./dockerConfig.ts";
+import { engineAddressOf } from "./engineAt.ts";
 import { ThrowAwayContainer } from "./throwAway.ts";
 
 /** What a cluster's image has installed, and what Debian has in its place. */
@@ -20,8 +23,9 @@ export interface Packages {
 const installed = `date -r /var/lib/dpkg/status +%s
 postgres --version | sed 's/[^0-9]*\\([0-9.]*\\).*/\\1/'`;
 
-/** Without a network it gives up soon. Not every mirror passes on when a file came out. */
-const newer = `options='-qq -o APT::Sandbox::User=root -o Acquire::http::Timeout=5 -o Acquire::Retries=0'
+/** Reads its proxy variables from standard input. Without a network it gives up soon. Not every mirror passes on when a file came out. */
+const newer = `eval "$(cat)"
+options='-qq -o APT::Sandbox::User=root -o Acquire::http::Timeout=5 -o Acquire::Retries=0'
 timeout 60 apt-get $options --error-on=any update > /dev/null 2>&1 || exit 0
 echo asked
 apt-get $options --print-uris dist-upgrade | tr -d "'" | while read -r uri file rest; do
@@ -48,8 +52,11 @@ export async function findPackages(
   if (known?.image === image && (!ask || now - known.askedAt < day)) return known;
   if (!ask) return readAnswer(image, await containers[index]!.run(["sh", "-c", installed]), 0);
   const place = { stack: plan.stack, purpose: "packages", image, network: "bridge", chown: true };
-  await using errand = await ThrowAwayContainer.start(place, containers[index]!.engine);
-  return readAnswer(image, await errand.container.run(["sh", "-c", `${installed}\n${newer}`]), now, known);
+  const { engine } = containers[index]!;
+  const proxies = Object.entries(proxyVariables(engineAddressOf(engine)));
+  const exports = proxies.map(([name, value]) => `export ${name}=${quoted(value)}\n`).join("");
+  await using errand = await ThrowAwayContainer.start(place, engine);
+  return readAnswer(image, await errand.container.run(["sh", "-c", `${installed}\n${newer}`], exports), now, known);
 }
 
 /** So that Prometheus hears of it, too: see image/measures.py. */

@@ -10,7 +10,7 @@ export interface Errand {
   readonly stack: string;
   /** Its purpose, as part of the container's name. */
   readonly purpose: string;
-  /** Id of the stack's image. */
+  /** The stack's image: its name, or an id that this very Engine has given. */
   readonly image: string;
   /** Volumes to mount, by path; they must exist, or Docker would create them. `:ro` behind the name for read-only. */
   readonly volumes?: Readonly<Record<string, string>>;

@@ -1,3 +1,4 @@
+import type Docker from "dockerode";
 import { buildImage, type ImageBuild } from "../place/buildImage.ts";
 import { docker, request, unlessMissing } from "./dockerClient.ts";
 import { isObject, type PropertyMap } from "./protocol.ts";
@@ -6,7 +7,7 @@ import { boolean, map, object, string } from "./schema.ts";
 
 interface ImageInputs {
   name: string;
-  build: ImageBuild["build"];
+  build: ImageBuild["build"] | null;
   keepLocally: boolean | null;
   forceRemove: boolean | null;
 }
@@ -24,7 +25,7 @@ const otherBuildSettings: PropertyMap = {
 
 const timeouts = { create: 1_200_000_000_000, delete: 1_200_000_000_000, update: 1_200_000_000_000 };
 
-/** `docker:index/remoteImage:RemoteImage`: an image that is built on the Engine. */
+/** `docker:index/remoteImage:RemoteImage`: an image that is built on the Engine or, without `build`, is there already. */
 export const remoteImage: Resource = {
   schema: {
     token: "docker:index/remoteImage:RemoteImage",
@@ -36,7 +37,7 @@ export const remoteImage: Resource = {
           dockerfile: string({ default: "Dockerfile" }),
           buildArgs: map(string()),
         },
-        { required: true, forceNew: true },
+        { forceNew: true },
       ),
       keepLocally: boolean(),
       triggers: map(string(), { forceNew: true }),
@@ -47,12 +48,16 @@ export const remoteImage: Resource = {
     meta: { "e2bfb730-ecaa-11e6-8f88-34363bc7c4c0": timeouts },
   },
 
-  async create(wanted, operation) {
-    const { log, signal } = operation;
-    await buildImage(await docker(), wanted as unknown as ImageInputs, (line) => log("info", line), signal);
-    const built = await inspect(wanted);
-    if (built === undefined) throw new Error(`image ${wanted.name as string} is gone, right after it was built`);
-    return built;
+  async create(wanted, { log, signal }) {
+    const { name, build } = wanted as unknown as ImageInputs;
+    if (build) {
+      const engine = await docker();
+      const buildArgs = { ...(await provenanceOn(engine)), ...build.buildArgs };
+      await buildImage(engine, { name, build: { ...build, buildArgs } }, (line) => log("info", line), signal);
+    }
+    const found = await inspect(wanted);
+    if (found === undefined) throw new Error(`the Engine has no image ${name}, and the stand-ins do not pull`);
+    return found;
   },
 
   read: (_id, state) => inspect(state),
@@ -66,6 +71,16 @@ export const remoteImage: Resource = {
     );
   },
 };
+
+/**
+ * The official plugin builds with buildx, which adds a provenance attestation where the Engine has containerd's image store.
+ * That records the time, so every build has a new id, also one that comes from the cache.
+ */
+async function provenanceOn(engine: Docker): Promise<Record<string, string>> {
+  const { DriverStatus }: { DriverStatus: string[][] | null } = await engine.info();
+  const hasContainerd = DriverStatus?.some(([, value]) => value?.startsWith("io.containerd.snapshotter"));
+  return hasContainerd ? { BUILDKIT_ATTEST_PROVENANCE: "mode=min,inline-only=true" } : {};
+}
 
 /** The image that the name currently refers to. The name is part of the id, as in the official plugin. */
 async function inspect(state: PropertyMap): Promise<ResourceState | undefined> {

@@ -4,7 +4,6 @@ import { createRequire } from "node:module";
 import { join } from "node:path";
 import type { Server, ServerUnaryCall, ServerWritableStream, sendUnaryData } from "@grpc/grpc-js";
 import type * as messages from "@pulumi/pulumi/proto/language_pb.js";
-import { showsSteps } from "../place/buildImage.ts";
 import type { PluginServices } from "./protocol.ts";
 import { SharedPlugins } from "./sharing.ts";
 
@@ -158,7 +157,6 @@ async function runProgram(
       stdio: ["ignore", "inherit", "inherit"],
       env: {
         ...process.env,
-        [showsSteps]: "yes",
         PULUMI_CONFIG: JSON.stringify(programConfig(request)),
         PULUMI_CONFIG_SECRET_KEYS: JSON.stringify(request.getConfigsecretkeysList()),
         ...(typescript === false ? {} : { PULUMI_NODEJS_TYPESCRIPT: "true" }),

@@ -1,11 +1,10 @@
 import { spawn } from "node:child_process";
 import { createHash } from "node:crypto";
 import { closeSync, existsSync, fstatSync, openSync, readFileSync, rmSync } from "node:fs";
-import { homedir } from "node:os";
 import { join } from "node:path";
-import type Docker from "dockerode";
 import { named } from "../core/command.ts";
 import { UserError } from "../core/userError.ts";
+import { dockerConfig } from "../place/dockerConfig.ts";
 import { until } from "../place/until.ts";
 import { ifThere } from "./project.ts";
 import { CommandError, type Progress, runCommand } from "./run.ts";
@@ -27,10 +26,9 @@ export interface DockerHost {
  */
 export function findDockerHost(env: NodeJS.ProcessEnv): DockerHost {
   if (env.DOCKER_HOST) return { host: env.DOCKER_HOST, chosenBy: "DOCKER_HOST", source: "DOCKER_HOST" };
-  const folder = env.DOCKER_CONFIG || join(homedir(), ".docker");
-  const configFile = join(folder, "config.json");
+  const { folder, file: configFile, config } = dockerConfig(env);
   const readJson = (file: string) => ifThere(() => JSON.parse(readFileSync(file, "utf8")));
-  const name = env.DOCKER_CONTEXT || readJson(configFile)?.currentContext;
+  const name = env.DOCKER_CONTEXT || config.currentContext;
   if (!name || name === "default") {
     return { host: "unix:///var/run/docker.sock", chosenBy: "default", source: "the default socket" };
   }
@@ -62,13 +60,12 @@ const answerTimeout = 10_000;
 /** How long dockerd may take to start, in milliseconds. */
 const startTimeout = 60_000;
 
-/** The version of the Engine. If none answers, throws the connection error itself; if it is too old, a UserError. */
-export async function askEngine(options: Docker.DockerOptions = {}): Promise<string> {
-  const { default: Docker } = await import("dockerode"); // takes 0.1 s, and not every command needs it
-  const { Version, ApiVersion } = await new Docker({ ...options, timeout: answerTimeout }).version();
-  const [major = 0, minor = 0] = ApiVersion.split(".").map(Number);
-  if (major > 1 || minor >= 41) return Version;
-  throw new UserError(`The Docker Engine is version ${Version}; this project needs Docker 20.10 (API 1.41) or newer.`);
+/** The version of the Engine. If none answers, throws the connection error itself; if it is unsupported, a UserError. */
+export async function askEngine(host?: string): Promise<string> {
+  // Docker's client takes 0.1 s to load, and not every command needs it.
+  const { engineAt } = await import("../place/engineAt.ts");
+  const { checkEngine } = await import("../place/supportedEngine.ts");
+  return (await checkEngine(engineAt(host, { timeout: answerTimeout }))).version;
 }
 
 /** What this machine allows. */
@@ -110,6 +107,8 @@ export async function installEngine(progress: Progress): Promise<string> {
   const { dockerd, systemd } = machineFacts();
   if (!dockerd) {
     await aptInstall(["docker.io"], progress);
+    // Since Debian 13, docker.io only recommends the docker command.
+    if (!existsSync("/usr/bin/docker")) await aptInstall(["docker-cli"], progress);
     // Installing the package may have started it.
     const version = await askEngine().catch(() => undefined);
     if (version !== undefined) return version;
@@ -136,7 +135,7 @@ function adviceFor({ chosenBy }: DockerHost, code: string, { root, apt, dockerd,
   const sudo = root ? "" : "sudo ";
   if (dockerd)
     return `Start it: ${sudo}${systemd ? "systemctl start docker" : `dockerd (or: ${named("up")}, as root)`}`;
-  if (apt) return `Install it: ${sudo}apt-get update && ${sudo}apt-get install -y --no-install-recommends docker.io`;
+  if (apt) return `Install it: ${sudo}apt-get update && ${sudo}apt-get install -y docker.io`;
   return "Install Docker Engine 20.10 or newer: https://docs.docker.com/engine/install";
 }
 

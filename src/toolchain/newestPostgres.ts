@@ -1,5 +1,7 @@
+import { Agent, request } from "node:https";
 import { formerVersion, newestTried as newest } from "../core/postgres/versions.ts";
 import { baseImageFor } from "../place/buildImage.ts";
+import { proxyVariables } from "../place/dockerConfig.ts";
 
 /** PostgreSQL's own repository of packages: where Debian has no newer version, the image's build takes it from there. */
 const packages = "https://apt.postgresql.org/pub/repos/apt/dists/trixie-pgdg/Release";
@@ -10,8 +12,17 @@ const patience = 5000;
 /** The newest version whose packages can be had from here. */
 export async function newestPostgres(): Promise<number> {
   if (baseImageFor(newest)) return newest;
-  const answer = await fetch(packages, { method: "HEAD", signal: AbortSignal.timeout(patience) }).catch(
-    () => undefined,
-  );
-  return answer?.ok ? newest : formerVersion;
+  return (await isReachable(packages)) ? newest : formerVersion;
+}
+
+/** Through the proxy of the environment or, without one, the proxy that the image's build would use. */
+export function isReachable(url: string): Promise<boolean> {
+  const agent = new Agent({ proxyEnv: { ...proxyVariables(process.env.DOCKER_HOST), ...process.env } });
+  return new Promise((resolve) => {
+    request(url, { method: "HEAD", agent, signal: AbortSignal.timeout(patience) }, (answer) =>
+      resolve(answer.resume().statusCode! < 400),
+    )
+      .on("error", () => resolve(false))
+      .end();
+  });
 }

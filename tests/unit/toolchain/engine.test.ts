@@ -95,7 +95,7 @@ test.each([
   const socketPath = join(folder, "docker.sock");
   server.listen(socketPath);
   await once(server, "listening");
-  const answer = askEngine({ socketPath });
+  const answer = askEngine(`unix://${socketPath}`);
   await (taken ? expect(answer).resolves.toBe("x") : expect(answer).rejects.toThrow(/needs Docker 20\.10/));
   server.close();
 });
