@@ -4,6 +4,7 @@ import { homedir } from "node:os";
 import { join } from "node:path";
 import { engineAt } from "../../../src/place/engineAt.ts";
 import { until } from "../../../src/place/until.ts";
+import { unpackNewestEngine } from "./newestEngine.ts";
 
 /** Simulated hosts need the rights of root, and an Engine's program. */
 export const canHaveHosts = process.getuid?.() === 0 && existsSync("/usr/sbin/dockerd");
@@ -21,10 +22,17 @@ export class Hosts implements Disposable {
   private readonly name = this.folder.slice(-6).toLowerCase();
   private readonly first = new Map<number, number>();
   private net = "10.92.0";
+  private readonly newest: readonly number[];
 
-  static async start(count: number): Promise<Hosts> {
-    const hosts = new Hosts();
+  private constructor(newest: readonly number[]) {
+    this.newest = newest;
+  }
+
+  /** `newest`: the hosts that have Debian's newest Engine with containerd's image store. The others have this machine's Engine. */
+  static async start(count: number, { newest = [] }: { readonly newest?: readonly number[] } = {}): Promise<Hosts> {
+    const hosts = new Hosts(newest);
     try {
+      if (newest.length > 0) await unpackNewestEngine(hosts.folder);
       run("ip", "netns", "add", hosts.netns("switch"));
       run("ip", "-n", hosts.netns("switch"), "link", "add", "br0", "type", "bridge", "forward_delay", "0");
       run("ip", "-n", hosts.netns("switch"), "link", "set", "br0", "up");
@@ -54,8 +62,13 @@ export class Hosts implements Disposable {
     const socket = `${this.folder}/${host}.sock`;
     rmSync(socket, { force: true });
     const log = openSync(`${this.folder}/${host}.log`, "a");
+    // Since Engine 29, containers get systemd's soft limit of 1,024 open files.
+    const dockerd = this.newest.includes(host)
+      ? "PATH=/run/engine:$PATH dockerd --config-file /run/engine/daemon.json --default-ulimit nofile=1024:$(ulimit -Hn)"
+      : `dockerd${this.newest.length > 0 ? " --storage-driver overlay2" : ""}`; // beside the newest, the classic store;
     const script = `mount -t tmpfs tmpfs /run
-      dockerd --data-root ${this.folder}/${host} --exec-root /run/docker --pidfile /run/docker.pid -H unix://${socket} --cgroup-parent /${this.name}-${host} &
+      ln -s ${this.folder}/engine /run/engine
+      ${dockerd} --data-root ${this.folder}/${host} --exec-root /run/docker --pidfile /run/docker.pid -H unix://${socket} --cgroup-parent /${this.name}-${host} &
       cat > /dev/null`;
     const spaces = [
       "unshare",
