@@ -81,7 +81,7 @@ export async function failover({ stack, to, allowDataLoss }: FailoverOptions): P
   if (!allowDataLoss) {
     throw new UserError(
       [
-        "Patroni waits for a node that certainly has every acknowledged row. If the former primary, or another standby, can",
+        "No node is the primary: Patroni promotes only one that certainly has every acknowledged row. If the former primary, or another standby, can",
         `be started, nothing is lost: \`${run("up")} --stack ${stack}\`. If they are gone for good, ${best.name} can lead; rows`,
         `that only they had are lost then: ${run("failover")} --stack ${stack} --to ${best.name} --allow-data-loss`,
       ].join("\n"),

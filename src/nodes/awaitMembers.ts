@@ -1,5 +1,4 @@
-import { required, say } from "../apply/environment.ts";
-import { allowDataLoss } from "../apply/first.ts";
+import { allowDataLoss, required, say } from "../apply/environment.ts";
 import { paths } from "../core/paths.ts";
 import { type ClusterPlan, withRole } from "../core/plan.ts";
 import { formatBytes } from "../core/units.ts";

@@ -4,6 +4,7 @@ import { UserError } from "../core/userError.ts";
 import { dropSlot } from "../follow/subscription.ts";
 import { patiently } from "../follow/waiting.ts";
 import type { Leader, Mend } from "../health/live.ts";
+import { type Absent, createUnlessLost } from "../health/lost.ts";
 import { awaitCopies } from "../nodes/copiedSlots.ts";
 import { Patroni } from "../nodes/patroni.ts";
 import { containerOf } from "../place/cluster.ts";
@@ -20,7 +21,8 @@ interface Found {
 }
 
 /** Makes the slots from which consumers of changes read, so that standbys have copies of them. */
-export async function ensureSlots({ plan, scope, container, connections, ask }: Leader, mend: Mend): Promise<void> {
+export async function ensureSlots(leader: Leader, mend: Mend): Promise<void> {
+  const { plan, scope, container, connections, ask } = leader;
   if (plan.slots.length === 0) return;
   const found = await ask(slotsOf);
   for (const slot of plan.slots) {
@@ -29,7 +31,12 @@ export async function ensureSlots({ plan, scope, container, connections, ask }: 
       if (present) await mend(`slot ${slot.name} removed`, () => ask((client) => dropSlot(client, slot.name)));
     } else if (present === undefined) {
       const standbys = scope.nodes.filter((node) => containerOf(plan, node).name !== container.name);
-      await mend(`slot ${slot.name}`, async () => {
+      const absent: Absent = {
+        name: `slot ${slot.name}`,
+        isDeclaredIn: ({ slots }) => slots.some(({ name, remove }) => name === slot.name && !remove),
+        contents: "the changes that its consumer had not read",
+      };
+      await createUnlessLost(leader, mend, absent, async () => {
         await makeSlot(slot, container, connections);
         await awaitCopies([slot.name], new Patroni(plan, scope), standbys, connections, newCopy, () =>
           moveOn(slot, container, connections),

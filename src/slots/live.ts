@@ -1,4 +1,4 @@
-import { run, runUp, superuserPsql } from "../core/command.ts";
+import { logsCommand, run, runUp, superuserPsql } from "../core/command.ts";
 import { psqlOnPrimary, type ScopePlan, slotOf } from "../core/plan.ts";
 import { formatBytes } from "../core/units.ts";
 import { limits } from "../health/alerts.ts";
@@ -85,7 +85,7 @@ function beginAnew(evidence: Evidence, name: string, primary: string): string {
   if (name.startsWith(upgrader))
     return `its database has to be copied anew: ${dropSlot(evidence, name, primary)}; \`status\` then says how`;
   const declared = evidence.plan.slots.some((slot) => slot.name === name);
-  const make = declared ? `; ${run("up")} --stack ${evidence.plan.stack}` : "";
+  const make = declared ? `; ${run("up")} --stack ${evidence.plan.stack} --allow-data-loss` : "";
   return `whoever reads from it has to begin anew, from a new slot: ${dropSlot(evidence, name, primary)}${make}`;
 }
 
@@ -94,7 +94,8 @@ function beginAnew(evidence: Evidence, name: string, primary: string): string {
  * changes that it captures. A message is an event for it, too. PostgreSQL in turn moves the slot to where the former confirmation was.
  */
 function haveItConfirm({ plan }: Evidence, name: string, primary: string): string {
-  if (name.startsWith(slotPrefix)) return "its subscriber is too slow for what is written; raise the limit";
+  if (name.startsWith(slotPrefix))
+    return "its subscriber is connected but behind. If it reports an error, fix that first; otherwise raise the limit";
   const database = plan.slots.find((slot) => slot.name === name)?.database ?? plan.database;
   const message = `${psqlOnPrimary(plan, primary)} -d ${database} -c "select pg_logical_emit_message(true, 'heartbeat', '')"`;
   return `its reader is connected, and has confirmed nothing for long. If that is because nothing changes that it reads, a few changes, minutes apart, let it go on. For Debezium: \`for _ in 1 2 3; do ${message}; sleep 120; done\`. With a heartbeat it does so by itself (docs/applications.md)`;
@@ -106,10 +107,8 @@ function examineDeclared(evidence: Evidence, scope: ScopePlan, primary: string |
   const present = primary && serverOf(evidence, primary)?.slots;
   if (!present || (logical && scope.name !== logical.publisher)) return [];
   return slots.flatMap(({ name, remove }) => {
-    if (remove) return [];
-    if (present.every((slot) => slot.name !== name)) {
-      return [fail("slot", `there is no slot ${name}, so its reader misses changes`, runUp(evidence.plan), primary)];
-    }
+    // That one is absent, `ensureSlots` reports: as drift, or as a loss.
+    if (remove || present.every((slot) => slot.name !== name)) return [];
     const lacking = scope.nodes.filter((node) => {
       const server = serverOf(evidence, node);
       return (
@@ -121,7 +120,7 @@ function examineDeclared(evidence: Evidence, scope: ScopePlan, primary: string |
     const remedyOn = (node: string) =>
       serverOf(evidence, node)?.slots.some((slot) => slot.name === name && slot.copied === false)
         ? `a slot of its own has that name, and may hold up other copies, too. Have the reader come to \`port\`, and give that one up, with what is unread in it: ${dropSlot(evidence, name, node)}`
-        : "it comes as soon as the reader reads on";
+        : `the node makes it within seconds of starting to stream, or its log says why not: ${logsCommand(evidence.plan.stack, node)}. It also comes when the consumer catches up`;
     return lacking.map((node) => ({ ...pass("slot", what, node), remedy: remedyOn(node) }));
   });
 }

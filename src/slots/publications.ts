@@ -9,6 +9,8 @@ import type { SlotSpec } from "./capability.ts";
 export interface Published {
   readonly hasPublication: boolean;
   readonly hasTables: boolean;
+  /** Slots without a connected consumer, and without a publication of their name. */
+  readonly orphans: readonly string[];
   /** Tables, as SQL, whose changed rows nothing identifies. */
   readonly keyless: readonly string[];
 }
@@ -25,6 +27,8 @@ export const published = `with named as (
     select id, relreplident, pubupdate or pubdelete as changes from tree join pg_publication p on p.oid = publication
       join pg_class c on c.oid = id and relkind = 'r' and relpersistence = 'p')
   select exists (table pg_publication) as "hasPublication", exists (table tables) as "hasTables",
+    array(select slot_name from pg_replication_slots where database = current_database() and not active
+      and slot_name not in (select pubname from pg_publication)) as orphans,
     array(select distinct id::regclass::text from tables where changes and relreplident <> 'f' and not exists (
       select from pg_index where indrelid = id and indimmediate
         and case relreplident when 'd' then indisprimary when 'i' then indisreplident end) order by 1) as keyless`;
@@ -35,19 +39,30 @@ export const publishing = ({ slots }: Pick<ClusterPlan, "slots">): readonly Slot
 
 /** A slot looks well also when nothing comes through it. */
 export const examinePublications = ({ plan, publications = [] }: Pick<Evidence, "plan" | "publications">): Finding[] =>
-  judgeRows("publication", plan, publications, ({ hasPublication, hasTables, keyless }, database, node) => {
+  judgeRows("publication", plan, publications, ({ hasPublication, hasTables, orphans, keyless }, database, node) => {
     const slots = publishing(plan).flatMap((slot) => (slot.database === database ? [slot.name] : []));
     const psql = (statements: readonly string[]) => psqlCommand(psqlOnPrimary(plan, node), database, statements);
     const nothing = `so whoever reads from slot ${slots.join(", ")} gets no changes`;
-    if (!hasPublication) {
-      const drop = psql(
-        slots.map(
-          (name) =>
-            `select pg_drop_replication_slot(slot_name) from pg_replication_slots where slot_name = $$${name}$$`,
-        ),
+    const recreate = (names: readonly string[]) => {
+      const drops = names.map(
+        (name) => `select pg_drop_replication_slot(slot_name) from pg_replication_slots where slot_name = $$${name}$$`,
       );
-      const anew = `the reader begins anew, since a new publication does not bring what was missed. Stop it; then: ${drop}; ${run("up")} --stack ${plan.stack}`;
-      return [fail("publication", `${database} has no publication, ${nothing}`, anew, node)];
+      return `a new publication does not bring back missed changes, so the consumer needs a new slot and snapshot. Stop it; then: ${psql(drops)}; ${run("up")} --stack ${plan.stack} --allow-data-loss`;
+    };
+    if (!hasPublication) {
+      return [fail("publication", `${database} has no publication any more, ${nothing}`, recreate(slots), node)];
+    }
+    const orphan = slots.find((name) => orphans.includes(name));
+    if (orphan) {
+      const what = `no consumer is connected to slot ${orphan}, and ${database} has no publication of that name`;
+      return [
+        note(
+          "publication",
+          what,
+          `nothing, if the consumer uses another publication. If it used this one: ${recreate([orphan])}`,
+          node,
+        ),
+      ];
     }
     if (!hasTables) {
       const add = `as the owner of ${database}, also for a table that was dropped and made again: \`alter publication ${slots[0]} add table …\``;

@@ -64,12 +64,33 @@ test("a publication that has a table without a key, is gone, or is empty, is nam
   await query(app, "update log set id = 1");
   expect(await told("publication")).toEqual([]);
 
-  await query(app, "drop publication reader");
+  await query(app, "create publication other for table keyed; drop publication reader");
+  expect(await told("publication")).toMatchObject([
+    { ok: true, detail: expect.stringContaining("slot reader, and app has no publication of that name") },
+  ]);
+
+  await query(app, "drop publication other");
   const [gone] = await told("publication");
   expect(gone!.ok).toBe(false);
-  await follow(gone!.remedy);
-  await cluster.up();
+  await cluster.paste(gone!.remedy!.split("then: ")[1]!);
   expect(await told("publication")).toMatchObject([{ ok: true, detail: expect.stringMatching(/^no table of app/) }]);
+});
+
+test("a slot that is gone is lost, and `up` creates another one only when told", async () => {
+  const slots = () => cluster.sql("pg-1", "select from pg_replication_slots where slot_name = 'reader'");
+  await cluster.sql("pg-1", "select pg_drop_replication_slot('reader')");
+  const status = await cluster.try("status");
+  expect(status.exitCode).toBe(1);
+  expect(status.stdout).toContain("FAIL lost: slot reader existed after the last `up`, and is gone");
+  expect(status.stdout).not.toContain("repairs this");
+
+  const refused = await cluster.try("up", "--yes");
+  expect(refused.exitCode).not.toBe(0);
+  expect(refused.stdout + refused.stderr).toContain("--allow-data-loss");
+  expect(await slots()).toEqual([]);
+
+  await cluster.paste(/`(npm run up .*?)`/.exec(status.stdout)![1]!);
+  expect(await slots()).toHaveLength(1);
 });
 
 test("a sequence is used up when the column that it fills is", async () => {

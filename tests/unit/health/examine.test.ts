@@ -218,11 +218,10 @@ test("a slot that a former primary was left with is named; one that PostgreSQL c
   ]);
 });
 
-test("a declared slot is missed on the primary, and its copies on standbys are", () => {
+test("copies of a declared slot are missed on standbys", () => {
   const cdc = { name: "cdc", plugin: "pgoutput", database: "app", remove: false };
   const plan = { ...planOf("{ number: 1 }"), slots: [cdc, { ...cdc, name: "former", remove: true }] };
   const slot = { name: "cdc", status: "reserved", active: true, kept: 0, left: null };
-  expect(faults(evidenceOf(plan))).toEqual(["slot pg-1: there is no slot cdc, so its reader misses changes"]);
   const found = examine(
     evidenceOf(plan, {
       "pg-1": { slots: [{ ...slot, copied: false }] },
@@ -241,7 +240,7 @@ test("a standby's own slot is in the way of the copy of a declared one", () => {
   const found = examine(evidenceOf({ ...planOf("{ number: 1 }"), slots }, { "pg-1": own, "pg-2": own }));
   expect(found.filter(({ remedy }) => remedy !== undefined)).toMatchObject([
     { node: "pg-2", remedy: expect.stringMatching(/^a slot of its own .*pg-2 .*pg_drop_replication_slot\('cdc'\)/) },
-    { node: "pg-3", remedy: "it comes as soon as the reader reads on" },
+    { node: "pg-3", remedy: expect.stringContaining("its log says why not") },
   ]);
 });
 

@@ -27,7 +27,9 @@ test("what to do about a consumer's slot depends on whether it still lives, and 
   expect(remedyOf({ ...slot, active: false })).toMatch(/^start its reader soon/);
   const drop = `npm run psql -- --stack unit --superuser --node pg-1 -- -c "select pg_drop_replication_slot('debezium')"`;
   expect(remedyOf({ ...slot, active: false, status: "lost" })).toMatch(/begin anew/);
-  expect(remedyOf({ ...slot, active: false, status: "lost" })).toContain(`${drop}; npm run up -- --stack unit`);
+  expect(remedyOf({ ...slot, active: false, status: "lost" })).toContain(
+    `${drop}; npm run up -- --stack unit --allow-data-loss`,
+  );
   expect(remedyOf({ name: "subscriber_pg_2", active: false, status: "lost" })).toMatch(/^`npm run up/);
 });
 
