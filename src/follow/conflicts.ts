@@ -61,6 +61,10 @@ export function conflictsIn(log: string): Conflict[] {
 /** A worker that can't start counts as no error: there is only this warning. */
 export const noWorker = /^out of (background|logical replication) worker slots/;
 
+/** An update or a delete has arrived whose row the subscriber has no way to find. */
+export const rowNotIdentified =
+  /^could not identify an equality operator|^publisher did not send replica identity column|has neither REPLICA IDENTITY index nor PRIMARY KEY/;
+
 /** A session's error includes the statement that it ran, a worker's does not. */
 function isWorkers({ ERROR, WARNING = "", CONTEXT = "", STATEMENT }: Record<string, string>): boolean {
   if (noWorker.test(WARNING)) return true;
@@ -120,14 +124,14 @@ export function remedyFor(
   }
   if (table === undefined) return `remove the cause; its log says more: ${log}`;
   const name = sqlName(table);
-  if (/could not identify an equality operator/.test(message)) {
-    const key = `alter table ${name} add column row_id bigint generated always as identity primary key`;
-    return `on the publisher, give ${name} a primary key, since its rows can't be compared; if none of its columns will do: ${key}. Then ${runUp(plan)}`;
-  }
+  if (rowNotIdentified.test(message)) return `${runUp(plan)}: it copies ${name} again`;
+  const again = psql(container, plan, copyAgain(name));
   const row = conflictingRow(name, detail);
-  if (row) return `remove the subscriber's own row: ${psql(container, plan, deleteFrom(row))}`;
+  if (row) {
+    return `remove this row of ${node}'s own: ${psql(container, plan, deleteFrom(row))}
+     More rows may conflict. To remove all rows of ${name} on ${node}, and copy the table again: ${again}`;
+  }
   if (/conflicting key|duplicate key/.test(message)) {
-    const again = psql(container, plan, copyAgain(name));
     return `remove the row of ${node} that is in the way, or all of them, and copy the table again: ${again}`;
   }
   return `remove the cause; its log says more: ${log}`;

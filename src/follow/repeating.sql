@@ -51,9 +51,9 @@ end $$;
 create or replace function postgres_cluster.computed_values(target oid) returns table (relation text, name name, value text)
   language sql security definer set search_path = pg_catalog, pg_temp set timezone = 'UTC' set datestyle = 'ISO' set intervalstyle = 'postgres' as $$
   select attrelid::regclass::text, attname, attmissingval::text
-    from pg_attribute a join pg_attrdef on adrelid = attrelid and adnum = attnum
+    from pg_attribute a join pg_type t on t.oid = atttypid left join pg_attrdef on adrelid = attrelid and adnum = attnum
    where (attrelid = target or attrelid in (select relid from pg_partition_tree(target)))
-     and adbin::text !~ '^{CONST' and (attmissingval is not null or attgenerated = '')
+     and (coalesce(adbin, typdefaultbin)::text !~ '^{CONST' or attidentity <> '') and (attmissingval is not null or attgenerated = '')
      and age(a.xmin) <= age(pg_current_xact_id()::xid)
 $$;
 

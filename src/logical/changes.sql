@@ -34,59 +34,6 @@ begin
   end loop;
 end $$;
 
--- Whether a publication's `where` asks for a column that this index lacks. With `columns`, the whole row would not do either.
-create or replace function postgres_cluster.filters_beyond(target regclass, identity regclass) returns bool language sql set search_path = '' as $$
-  select exists (select from pg_publication_rel r join pg_publication p on p.oid = prpubid
-                   join pg_depend on classid = r.tableoid and objid = r.oid join pg_attribute on attrelid = refobjid and attnum = refobjsubid
-                  where (pubupdate or pubdelete) and prattrs is null and (prrelid = target or prrelid in (select relid from pg_partition_ancestors(target)))
-                    and attname not in (select attname from pg_index join pg_attribute on attrelid = indrelid and attnum = any(indkey[:indnkeyatts - 1])
-                                         where indexrelid = identity))
-$$;
-
--- An update or a delete is refused by the publisher if nothing identifies the row. Not every primary key does. As a whole, a row can be
--- found only if all of it can be compared.
-create or replace function postgres_cluster.identify_rows(target regclass) returns void language plpgsql security definer
-  set search_path = '' as $$
-declare
-  identity "char" := (select relreplident from pg_class where oid = target);
-  unique_index name;
-begin
-  if identity in ('d', 'i') and pg_get_replica_identity_index(target) is null
-     and exists (select from pg_publication_rel join pg_publication p on p.oid = prpubid
-                  where (pubupdate or pubdelete) and (prrelid = target or prrelid in (select relid from pg_partition_ancestors(target)))) then
-    if exists (select from pg_attribute where attrelid = target and attnum > 0 and not attisdropped and attgenerated = ''
-                  and not postgres_cluster.can_be_compared(atttypid)) then
-      unique_index := (select relname from pg_index i join pg_class on oid = indexrelid
-         where indrelid = target and indisunique and indisvalid and indimmediate and indpred is null and indexprs is null
-           and not exists (select from pg_attribute where attrelid = target and attnum = any(indkey) and not attnotnull) limit 1);
-      if unique_index is not null then
-        execute format('alter table only %s replica identity using index %I', target, unique_index);
-        perform postgres_cluster.send(format('alter table only %s replica identity using index %I', target, unique_index));
-        return;
-      end if;
-      raise warning 'the first update or delete in % stops the subscribers: it has no primary key, and a column that can''t be compared', target
-        using hint = 'Add a primary key before.';
-    end if;
-    execute format('alter table only %s replica identity full', target);
-  elsif identity in ('d', 'i') and postgres_cluster.filters_beyond(target, pg_get_replica_identity_index(target)) then
-    execute format('alter table only %s replica identity full', target);
-  elsif identity = 'f' and exists (select from pg_index i where indrelid = target and indisprimary and indimmediate
-                                      and age(i.xmin) <= age(pg_current_xact_id()::xid) and not postgres_cluster.filters_beyond(target, indexrelid)) then
-    execute format('alter table only %s replica identity default', target);
-  end if;
-end $$;
-
--- Subscribers find a row without a key with the operators that this function uses as well. It runs what a type's owner has put there.
-create or replace function postgres_cluster.can_be_compared(type oid) returns bool language plpgsql security definer set search_path = '' as $$
-begin
-  execute (select format('select array_position(array[null::%s], null::%1$s)', format_type(case typcategory when 'A' then typelem else oid end, null))
-             from pg_type where oid = type);
-  return true;
-exception when undefined_function then return false;
-end $$;
-alter function postgres_cluster.can_be_compared owner to subscriber;
-revoke execute on function postgres_cluster.can_be_compared from public;
-
 -- Inserted here, it is not run again.
 create or replace function postgres_cluster.send(sql text) returns void language sql set search_path = '' as $$
   insert into postgres_cluster.statements (sql, search_path, settings)
@@ -115,13 +62,16 @@ begin
   for gone in
     select case tag when 'DROP OWNED' then 'DROP ' || object_type else tag end as command, string_agg(object_identity, ', ') as names
       from pg_event_trigger_dropped_objects()
-     where original and not is_temporary and not coalesce(postgres_cluster.is_own(schema_name), false)
+     -- A column counts as original if its type is dropped by the same statement.
+     where original and object_type !~ ' column$' and not is_temporary and not coalesce(postgres_cluster.is_own(schema_name), false)
      group by 1
   loop
     perform postgres_cluster.send(concat(keeping, gone.command, ' if exists ', gone.names, case when statement ~* '\mcascade\M' then ' cascade' end));
   end loop;
   if tag = 'DROP INDEX' then
     perform postgres_cluster.identify_rows(oid) from pg_class where relreplident = 'i' and pg_get_replica_identity_index(oid) is null;
+  elsif exists (select from pg_event_trigger_dropped_objects() where object_type ~ ' column$' and not is_temporary) then
+    perform postgres_cluster.identify_all_rows();
   end if;
 end $$;
 
@@ -136,6 +86,12 @@ begin
      and not (classid = 'pg_trigger'::regclass and exists (select from pg_trigger t join pg_proc p on p.oid = tgfoid
                 where t.oid = c.objid and postgres_cluster.is_own(pronamespace::regnamespace::text)));
   if changed is null or postgres_cluster.grants_on_temporary(tag, statement) then return; end if;
+  if tag ~ 'TABLE|TYPE|DOMAIN|SELECT INTO' and pg_my_temp_schema() <> 0 and exists (
+    select from pg_event_trigger_ddl_commands() c join pg_depend d using (classid, objid), pg_identify_object(refclassid, refobjid, 0) used
+     where objid = any(changed) and used.schema = pg_my_temp_schema()::regnamespace::text)
+  then
+    raise feature_not_supported using message = 'it depends on a temporary object';
+  end if;
   if tag = 'CREATE EXTENSION' then
     statement := postgres_cluster.extension_statement(changed[1]);
     if statement is null then return; end if;
@@ -150,9 +106,45 @@ begin
     perform postgres_cluster.send(format('create schema if not exists %s', object_identity))
       from pg_event_trigger_ddl_commands() where object_type = 'schema';
   end if;
+  -- Bounds are computed once, and `now()` would give a subscriber other ones.
+  if tag ~ 'TABLE' and statement ~* '\mfor\s+values\M' then
+    perform postgres_cluster.send(format('select postgres_cluster.set_bounds(%L, %L)', oid::regclass, pg_get_expr(relpartbound, oid)))
+      from pg_class c where oid = any(array(select postgres_cluster.with_descendants(changed))) and relispartition
+       and (oid = any(changed) or tag = 'ALTER TABLE') and age(c.xmin) <= age(pg_current_xact_id()::xid);
+  end if;
+  -- A subscriber checks each value that arrives, also the old ones of an updated row, which need not meet such a constraint.
+  if tag = 'ALTER DOMAIN' then
+    perform postgres_cluster.send(format('alter domain %s drop constraint if exists %I', contypid::regtype, conname))
+      from pg_constraint where contypid = any(changed) and not convalidated;
+  end if;
+  if tag = 'ALTER TABLE' and statement ~* '\mprimary\s+key\M' and statement !~* '\mreplica\s+identity\M' then
+    perform postgres_cluster.use_new_key(relation) from postgres_cluster.with_descendants(changed) relation;
+  end if;
+  if tag = 'ALTER TABLE' and postgres_cluster.may_vary(substring(statement from '(?i)\mtype\M.*?\musing\M(.*)$')) then
+    perform set_config('postgres_cluster.rewritten', 'converted', true);
+  end if;
   if tag ~ 'TABLE|SCHEMA|SELECT INTO' then perform postgres_cluster.send_tables(tag, changed); end if;
+  -- A composite type, or the row type of a table or view, may be part of a column of any table.
+  if exists (select from postgres_cluster.with_descendants(changed) relation join pg_type t on typrelid = relation
+               join pg_depend on refclassid = 'pg_type'::regclass and refobjid in (t.oid, typarray) and deptype = 'n') then
+    perform postgres_cluster.identify_all_rows();
+  end if;
   if tag = 'ALTER TABLE' and statement ~* '\mattach\s+partition\M' then perform postgres_cluster.send_attached(changed); end if;
+  if tag = 'ALTER TABLE' and statement ~* '\mset\s+logged\M' then perform postgres_cluster.send_logged(changed); end if;
 end $$;
+
+-- Whether an expression may have another value on a subscriber. PostgreSQL keeps nothing of a `using`, so its text has to do.
+create or replace function postgres_cluster.may_vary(expression text) returns bool language sql stable strict set search_path = '' as $$
+  select expression ~* '\m(current_(date|time|user)|localtime)' or exists (
+    select from regexp_matches(expression, '(\w+)"?\s*\(', 'g') called join pg_proc on proname in (called[1]::name, lower(called[1])::name)
+     where provolatile <> 'i')
+$$;
+
+-- `alter table` also changes partitions and inheritance children, of which an event trigger is not told.
+create or replace function postgres_cluster.with_descendants(relations oid[]) returns setof oid language sql stable set search_path = '' rows 1 as $$
+  with recursive tree(relation) as (select unnest(relations) union select inhrelid from tree join pg_inherits on inhparent = relation)
+  table tree
+$$;
 
 -- Whoever owns it. True also if they were deleted just now.
 create or replace function postgres_cluster.has_rows(target regclass) returns bool language sql set search_path = '' as $$
@@ -163,7 +155,7 @@ create or replace function postgres_cluster.send_tables(tag text, changed oid[])
 declare
   added record;
   target regclass;
-  computed record;
+  rewritten text := coalesce(current_setting('postgres_cluster.rewritten', true), '');
 begin
   for added in select p.*, p.target::regclass::oid = any(changed) as is_new from postgres_cluster.publish_tables(true) p loop
     perform postgres_cluster.send(
@@ -171,22 +163,22 @@ begin
     -- Those of `create table as`, or of another schema. A partition that was detached has sent them.
     if added.is_new and postgres_cluster.has_rows(added.target) then perform postgres_cluster.send_rows(added.target); end if;
   end loop;
-  for target in select oid from pg_class where oid = any(changed) and relkind in ('r', 'p') loop
+  for target in select oid from pg_class where oid = any(array(select postgres_cluster.with_descendants(changed))) and relkind in ('r', 'p') loop
     perform postgres_cluster.identify_rows(target);
-    continue when tag <> 'ALTER TABLE';
+    continue when tag <> 'ALTER TABLE' or (target <> all(changed) and (select relispartition from pg_class where oid = target));
     -- Rows arrive without what `columns` leaves out.
     perform postgres_cluster.send(format('alter table %s alter column %I drop not null', target, attname)) from pg_attribute
       where attrelid = target and attnum > 0 and attnotnull and not (attisdropped or atthasdef) and attidentity = ''
-        and exists (select from pg_publication_rel where prrelid = target and attnum <> all(prattrs));
-    for computed in select * from postgres_cluster.computed_values(target) loop
-      if computed.value is not null then
-        perform postgres_cluster.send(
-          format('select postgres_cluster.set_value(%L, %L, %L)', computed.relation, computed.name, computed.value));
-      elsif current_setting('postgres_cluster.rewritten', true) = 'on' then
-        perform postgres_cluster.send_rows(target);
-        exit;
-      end if;
-    end loop;
+        and exists (select from postgres_cluster.published where prrelid = target and attnum <> all(prattrs));
+    perform postgres_cluster.send(format('select postgres_cluster.set_value(%L, %L, %L)', relation, name, value))
+      from postgres_cluster.computed_values(target) where value is not null;
+    continue when not (rewritten = 'converted' or rewritten = 'on' and exists (select from postgres_cluster.computed_values(target) where value is null));
+    -- Without the deletes, each row would arrive a second time.
+    if exists (select from postgres_cluster.published where prrelid = target and pubinsert <> pubdelete) then
+      raise warning 'subscribers compute their own values for the changed column of %, since not all changes of it are published', target;
+    else
+      perform postgres_cluster.send_rows(target);
+    end if;
   end loop;
   perform set_config('postgres_cluster.rewritten', '', true);
   if exists (select from pg_class where oid = any(changed) and (relispartition or relkind = 'p')) then
@@ -203,12 +195,11 @@ begin
     select inhrelid::regclass as relation, bool_and(pubdelete) as replaceable
       from (select * from pg_inherits i where inhparent = any(changed) and age(i.xmin) <= age(pg_current_xact_id()::xid)
                and inhrelid in (select relation from pg_locks where pid = pg_backend_pid()) order by cmin::text::bigint desc limit 1) newest
-     cross join pg_partition_ancestors(inhparent) join pg_publication_rel on prrelid = relid join pg_publication p on p.oid = prpubid
-     where not exists (select from pg_publication_rel where prrelid = inhrelid) and postgres_cluster.has_rows(inhrelid) group by 1
+     cross join pg_partition_ancestors(inhparent) join postgres_cluster.published on prrelid = relid
+     where not exists (select from postgres_cluster.published where prrelid = inhrelid) and postgres_cluster.has_rows(inhrelid) group by 1
   loop
     if attached.replaceable then
-      perform postgres_cluster.identify_rows(relid) from pg_partition_tree(attached.relation) where isleaf;
-      perform postgres_cluster.replace_rows(attached.relation);
+      perform postgres_cluster.resend_rows(attached.relation, 'empty_partition');
     else
       raise warning 'subscribers do not get the rows that % has, since deletes are not published', attached.relation
         using hint = 'Attach a partition while it is empty, and fill it then.';
@@ -216,25 +207,54 @@ begin
   end loop;
 end $$;
 
--- Sends rows as they are now, by deleting and inserting them. No trigger and no foreign key hears of it.
-create or replace function postgres_cluster.send_rows(target regclass) returns void language plpgsql security definer
-  set search_path = '' set session_replication_role = replica as $$
+-- Nor any that a partition got while it was unlogged.
+create or replace function postgres_cluster.send_logged(changed oid[]) returns void language plpgsql security definer set search_path = '' as $$
 begin
-  perform postgres_cluster.identify_rows(target);
-  if not exists (select from pg_publication_rel where prrelid = target) then return; end if;
-  -- Without a key, subscribers would look for rows with the same values, which theirs may not have yet.
-  if exists (select from pg_class where oid = target and relreplident = 'f') then
-    perform postgres_cluster.send(format('select postgres_cluster.forget_rows(%L)', target));
-  end if;
-  perform postgres_cluster.replace_rows(target);
+  perform postgres_cluster.resend_rows(relation, 'empty_partition') from (
+    select relation from unnest(changed::regclass[]) relation, pg_partition_ancestors(relation) join postgres_cluster.published on prrelid = relid
+     where relid <> relation group by 1 having bool_and(pubdelete)) partitions;
 end $$;
+
+create or replace function postgres_cluster.send_rows(target regclass) returns void language plpgsql security definer set search_path = '' as $$
+begin
+  if exists (select from postgres_cluster.published where prrelid = target) then perform postgres_cluster.resend_rows(target, 'forget_rows'); end if;
+end $$;
+
+-- Sends rows as they are now, by deleting and inserting them. No trigger and no foreign key hears of it. `emptying`: the function that
+-- empties the table on a subscriber.
+create or replace function postgres_cluster.resend_rows(target regclass, emptying name) returns void language plpgsql
+  set search_path = '' set session_replication_role = replica as $$
+declare
+  tree regclass[] := array(select target union select relid from pg_partition_tree(target));
+  keyless regclass[];
+  part regclass;
+begin
+  perform postgres_cluster.identify_rows(relation) from unnest(tree) relation;
+  keyless := array(select oid from pg_class where oid = any(tree) and relreplident = 'd' and pg_get_replica_identity_index(oid) is null);
+  -- Without a key, or with one that was just computed, subscribers would look for values that their rows do not have. In an empty table
+  -- they compare nothing, so even rows that can't be compared may be deleted.
+  if exists (select from unnest(tree) relation where pg_get_replica_identity_index(relation) is null)
+     or exists (select from pg_attribute where attrelid = target and attname = any(postgres_cluster.key_columns(target))
+                   and age(xmin) <= age(pg_current_xact_id()::xid)) then
+    perform postgres_cluster.send(format('select postgres_cluster.%I(%L)', emptying, target));
+  end if;
+  foreach part in array keyless loop execute format('alter table only %s replica identity full', part); end loop;
+  perform postgres_cluster.replace_rows(target);
+  foreach part in array keyless loop execute format('alter table only %s replica identity default', part); end loop;
+end $$;
+
+-- As SQL: a table with its partitions, and without the tables that inherit from it.
+create or replace function postgres_cluster.own_rows(target regclass) returns text language sql stable set search_path = '' as $$
+  select concat(case when relkind <> 'p' then 'only ' end, target) from pg_class where oid = target
+$$;
+
 create or replace function postgres_cluster.replace_rows(target regclass) returns void language plpgsql security definer set search_path = '' as $$
+declare names text := (select string_agg(quote_ident(attname), ', ' order by attnum)
+                         from pg_attribute where attrelid = target and attnum > 0 and not attisdropped and attgenerated = '');
 begin
   -- Counted, so that all are gone before the first comes back: without a key, a subscriber would delete it in place of an equal one.
-  execute (select format('with gone as (delete from %s returning %s) insert into %1$s (%2$s) overriding system value
-                          select * from gone where (select count(*) from gone) > 0',
-                         target, string_agg(quote_ident(attname), ', ' order by attnum))
-             from pg_attribute where attrelid = target and attnum > 0 and not attisdropped and attgenerated = '');
+  execute format('with gone as (delete from %s returning %s) insert into %s %s select %s from gone where (select count(*) from gone) > 0',
+    postgres_cluster.own_rows(target), coalesce(names, '1'), target, '(' || names || ') overriding system value', names);
 end $$;
 alter function postgres_cluster.replace_rows owner to subscriber;
 revoke execute on function postgres_cluster.replace_rows from public;
@@ -274,7 +294,8 @@ begin
   end loop;
 end $$;
 
--- A change is never refused because subscribers can't be told of it.
+-- A change that can't be sent is refused, since later rows might not fit a subscriber's table, and stop all replication. Rows do not
+-- depend on privileges and comments, and a new table can stay unpublished until `up`: those get a warning.
 create or replace function postgres_cluster.send_change() returns event_trigger language plpgsql security definer as $$
 declare
   -- What the meaning of a statement depends on. Nothing of it may change that of the statements here.
@@ -295,8 +316,13 @@ begin
         perform postgres_cluster.send_drop(tg_tag, context);
       end if;
     exception when others then
+      if tg_tag !~ '^(CREATE TABLE|SELECT INTO|GRANT|REVOKE|COMMENT)'
+         or tg_tag = 'CREATE TABLE' and exists (select from pg_event_trigger_ddl_commands() join pg_class on oid = objid where relispartition) then
+        raise exception 'this change can''t be replicated to subscribers: %', sqlerrm using errcode = sqlstate,
+          hint = 'Nothing was changed. If it was sent together with other statements, send it alone.';
+      end if;
       insert into postgres_cluster.unsent select distinct objid from pg_event_trigger_ddl_commands()
-       where tg_event = 'ddl_command_end' and object_type = 'table' and command_tag <> 'ALTER TABLE';
+       where object_type = 'table' and command_tag ~ '^(CREATE|SELECT)';
       raise warning 'subscribers do not get this change: %', sqlerrm
         using hint = 'Run `verify`: it says what they lack, and how they get it.';
     end;
@@ -326,6 +352,14 @@ begin
   end loop;
 end $$;
 
+create or replace function postgres_cluster.set_bounds(target regclass, bounds text) returns void language plpgsql set search_path = '' as $$
+declare parent regclass := (select inhparent from pg_inherits join pg_class on oid = inhrelid where oid = target and pg_get_expr(relpartbound, oid) <> bounds);
+begin
+  if parent is not null then
+    execute format('alter table %s detach partition %s; alter table %1$s attach partition %2$s %3$s', parent, target, bounds);
+  end if;
+end $$;
+
 -- A table is published from here on: a new one, or a partition that was detached, whose rows are here.
 create or replace function postgres_cluster.follow(publication name, target text, definition jsonb, is_new bool) returns void
   language plpgsql security definer set search_path = '' as $$
@@ -345,15 +379,17 @@ end $$;
 
 create or replace function postgres_cluster.forget_rows(target text) returns void language plpgsql security definer set search_path = '' as $$
 begin
-  if exists (select from pg_subscription_rel where srrelid = target::regclass) then perform postgres_cluster.delete_from(target); end if;
+  if exists (select from pg_subscription_rel where srrelid = target::regclass) then
+    perform postgres_cluster.delete_from(postgres_cluster.own_rows(target));
+  end if;
 end $$;
 
-revoke execute on function postgres_cluster.publish_tables(bool), postgres_cluster.computed_values, postgres_cluster.identify_rows,
+revoke execute on function postgres_cluster.publish_tables(bool), postgres_cluster.computed_values,
   postgres_cluster.send_rows, postgres_cluster.make_roles, postgres_cluster.follow, postgres_cluster.forget_rows,
-  postgres_cluster.set_value, postgres_cluster.send_attached from public;
-grant execute on function postgres_cluster.publish_tables(bool), postgres_cluster.computed_values, postgres_cluster.identify_rows,
+  postgres_cluster.set_value, postgres_cluster.send_attached, postgres_cluster.send_logged from public;
+grant execute on function postgres_cluster.publish_tables(bool), postgres_cluster.computed_values,
   postgres_cluster.send_rows, postgres_cluster.make_roles, postgres_cluster.follow, postgres_cluster.forget_rows,
-  postgres_cluster.set_value, postgres_cluster.send_attached to OWNER;
+  postgres_cluster.set_value, postgres_cluster.send_attached, postgres_cluster.send_logged to OWNER;
 
 alter function postgres_cluster.send_change owner to OWNER;
 alter function postgres_cluster.name_extensions owner to OWNER;

@@ -8,7 +8,8 @@ import type { Connections } from "../place/sql.ts";
 import { beginWithBaseBackup, followBaseBackup } from "./baseBackup.ts";
 import type { LogicalSpec } from "./keys.ts";
 import { findLargeRow } from "./largeRows.ts";
-import { asDeclared, setPublications } from "./publications.ts";
+import { asDeclared, findUnidentified, setPublications } from "./publications.ts";
+import { readStream } from "./readStream.ts";
 import { setUp, tryChanges } from "./schemaCopy.ts";
 import {
   applyFile,
@@ -59,12 +60,17 @@ async function converge(
       connections.use(container, (watcher) => work({ client, watcher, node, say }, container), plan.database),
     );
   const files = await readSchemaFiles(spec.schema);
+  const subscribers = subscribersOf(plan);
   await session(spec.publisher, async (publisher, container) => {
     const { client } = publisher;
     await setUp(client, plan.owner);
+    // Earlier versions gave `replica identity full` to tables whose rows can't be compared.
+    await patiently(publisher, () => client.query("select postgres_cluster.identify_all_rows()"), lockPatience);
+    const tolerated = await findUnidentified(client);
+    for (const node of subscribers) await session(node, (here) => recordLosses(spec, node, client, here));
     const author = await authorOf(client, plan.owner);
     const added = await newFiles(client, files);
-    const declared = () => setPublications(client, spec);
+    const declared = () => setPublications(client, spec, tolerated);
     const apply = async (together: readonly SchemaFile[]) => {
       say(`${spec.publisher}: applies ${together.map(({ path }) => path).join(", ")}`);
       for (const file of together) await asDeclared(placeOf(files, file), () => applyFile(client, author, file));
@@ -86,14 +92,13 @@ async function converge(
             await asDeclared(placeOf(files, file), () => applyFile(trial, author, file, { trial: true }));
           if (commits) await trial.query("commit and chain");
         }
-        await setPublications(trial, spec);
+        await setPublications(trial, spec, tolerated);
       });
       for (const together of transactionsOf(added))
         await patiently(publisher, () => inTransaction(publisher, () => apply(together)), lockPatience);
     }
     await patiently(publisher, () => inTransaction(publisher, declared), lockPatience);
   });
-  const subscribers = subscribersOf(plan);
   await Promise.all(
     subscribers.map(async (node) => {
       const publications = publicationsOf(spec, node);
@@ -110,6 +115,29 @@ async function converge(
     }),
   );
   await session(spec.publisher, ({ client }) => dropLeftSlots(client, subscribers));
+}
+
+/**
+ * A publication that is created again, or a table that is added to one again, looks as if it had never been gone. So before that, this
+ * leaves what makes the later steps copy the tables again, also if the run is cut off.
+ */
+async function recordLosses(
+  spec: LogicalSpec,
+  node: string,
+  publisher: Client,
+  { client, say }: Session,
+): Promise<void> {
+  const { rowCount } = await client.query("select from pg_subscription where subname = $1", [subscriptionName(node)]);
+  if (rowCount === 0) return;
+  const { lostPublications, unfed } = await readStream(spec, node, publisher, client);
+  if (lostPublications.length > 0) {
+    say(`${node}: publication ${lostPublications.join(", ")} was dropped, so its slot can't be read any further`);
+    await dropSlot(publisher, subscriptionName(node));
+  }
+  await client.query(
+    `update postgres_cluster.copies set definition = definition || '{"operations": []}' where relation = any($1::text[]::regclass[])`,
+    [unfed],
+  );
 }
 
 async function newFiles(publisher: Client, files: readonly SchemaFile[]): Promise<readonly SchemaFile[]> {

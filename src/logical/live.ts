@@ -2,27 +2,26 @@ import type { Client } from "pg";
 import { runUp } from "../core/command.ts";
 import type { ClusterPlan } from "../core/plan.ts";
 import { UserError } from "../core/userError.ts";
-import { type Conflict, conflictsIn, copyAgain, noWorker, psql, remedyFor, wordsOf } from "../follow/conflicts.ts";
+import { type Conflict, conflictsIn, copyAgain, noWorker, psql } from "../follow/conflicts.ts";
 import { awaitPosition, hasSlot } from "../follow/subscription.ts";
-import { type Blocker, blockers } from "../follow/waiting.ts";
+import type { Blocker } from "../follow/waiting.ts";
 import { type NoAnswer, noAnswer } from "../health/evidence.ts";
-import { type Finding, fail, type Proof, pass } from "../health/finding.ts";
+import { type Finding, fail, note, type Proof, pass } from "../health/finding.ts";
 import type { Live } from "../health/live.ts";
 import type { Container } from "../place/container.ts";
 import type { Connections } from "../place/sql.ts";
-import { untilOrNot } from "../place/until.ts";
 import { compareTables, type TableComparison } from "./compareRows.ts";
 import type { LogicalSpec } from "./keys.ts";
 import { findLargeRow, type LargeRow } from "./largeRows.ts";
-import { examinePublications, findLargeObjects, findUnpublished } from "./publications.ts";
+import { examinePublications, findLargeObjects, findUnidentified, type Unidentified } from "./publications.ts";
+import { examineStreams, findInTheWay, judgeStall, lookAtStreams, stalledFor } from "./streams.ts";
 import { type Flaw, findFlaws } from "./structure.ts";
 import { onPrimary, publicationsOf, subscribersOf, subscriptionName } from "./subscriber.ts";
 
 interface Found {
   /** Tables that the application can't write to, or subscribers could not follow. */
   readonly unwritable: readonly string[];
-  /** Declared tables, and those of published schemas. */
-  readonly unpublished: readonly string[];
+  readonly unidentified: readonly Unidentified[];
   /** Tables that refer to large objects. */
   readonly withObjects: readonly string[];
   readonly subscribers: readonly (SubscriberState | (NoAnswer & { readonly node: string }))[];
@@ -57,31 +56,38 @@ const proof: Proof<Found | undefined> = {
         node,
         ...(error instanceof UserError ? { noAnswer: error.message } : noAnswer(error)),
       }));
-    const onPublisher = (look: (client: Client, spec: LogicalSpec) => Promise<readonly string[]>) =>
+    const onPublisher = <T>(look: (client: Client, spec: LogicalSpec) => Promise<readonly T[]>) =>
       onPrimary(plan, spec.publisher, connections, (client) => look(client, spec)).catch(() => []);
-    const [unwritable, unpublished, withObjects, ...found] = await Promise.all([
+    const [unwritable, unidentified, withObjects, ...found] = await Promise.all([
       onPublisher(examinePublications),
-      onPublisher(findUnpublished),
+      onPublisher(findUnidentified),
       onPublisher(findLargeObjects),
       ...subscribersOf(plan).map(examine),
     ]);
     const follows = found.every((each) => "state" in each && each.state === "follows");
     return {
       unwritable,
-      unpublished,
+      unidentified,
       withObjects,
       subscribers: found,
       largeRow: follows ? undefined : await findLargeRow(plan, connections),
     };
   },
-  judge(found, { plan }) {
+  judge(found, evidence) {
     if (found === undefined) return [];
-    const { unwritable, unpublished, withObjects, subscribers, largeRow } = found;
-    const publish = `${runUp(plan)}; if the table was renamed or dropped, edit \`publications\` first`;
+    const { plan } = evidence;
+    const { unwritable, unidentified, withObjects, subscribers, largeRow } = found;
+    // What `status` sees as well is in the report already.
+    const reported = examineStreams(evidence).filter(({ check }) => check === "subscription");
+    const isReported = ({ node, state }: SubscriberState) =>
+      state !== "follows" &&
+      reported.some((each) => each.node === node && (state !== "stands still" || each.detail.includes(stalledFor)));
     if (largeRow) return [fail("subscription", largeRow.problem, largeRow.remedy, largeRow.node)];
     return [
       ...unwritable.map((problem) => fail("publications", problem, "see its hint", plan.logical!.publisher)),
-      ...unpublished.map((table) => fail("tables", `${table} is not published`, publish, plan.logical!.publisher)),
+      ...unidentified.map(({ table, reason }) =>
+        note("replica identity", `updates and deletes of ${table} fail: ${reason}`, addKey, plan.logical!.publisher),
+      ),
       ...withObjects.map((table) => ({
         ...pass("large objects", `${table} refers to large objects, which are not replicated`, plan.logical!.publisher),
         remedy: "keep their content in the table, as text or bytea, if subscribers are to have it",
@@ -89,13 +95,21 @@ const proof: Proof<Found | undefined> = {
       ...subscribers.flatMap((each) =>
         "noAnswer" in each
           ? [fail("subscription", each.noAnswer, runUp(plan), each.node)]
-          : judgeSubscriber(plan, each),
+          : isReported(each)
+            ? []
+            : judgeSubscriber(plan, each),
       ),
     ];
   },
 };
 
-export const logical: Live = { proof: proof as Live["proof"] & {} };
+const addKey = "if the application needs them, give the table a primary key without generated columns";
+
+export const logical: Live = {
+  look: async (plan, servers) => (plan.logical ? { streams: await lookAtStreams(plan, await servers) } : {}),
+  examine: examineStreams,
+  proof: proof as Live["proof"] & {},
+};
 
 function examineSubscriber(plan: ClusterPlan, node: string, connections: Connections): Promise<SubscriberState> {
   const slot = subscriptionName(node);
@@ -153,33 +167,12 @@ function examineSubscriber(plan: ClusterPlan, node: string, connections: Connect
   );
 }
 
-/** A worker with a schema change waits only for a second at a time, and the next one begins a little later. */
-async function findInTheWay(subscriber: Client): Promise<readonly Blocker[]> {
-  const query = blockers("array(select unnest(pg_blocking_pids(pid)) from pg_stat_subscription)");
-  const look = async () => {
-    const { rows } = await subscriber.query<Blocker>(query);
-    return rows.length > 0 ? rows : undefined;
-  };
-  return (await untilOrNot(look, { timeout: standstill })) ?? [];
-}
-
 function judgeSubscriber(
   plan: ClusterPlan,
   { node, container, state, conflict, inTheWay = [], flaws, tables }: SubscriberState,
 ): Finding[] {
-  if (state === "is switched off") {
-    const enable = psql(container, plan, `alter subscription ${subscriptionName(node)} enable`);
-    return [fail("subscription", state, enable, node)];
-  }
-  if (inTheWay.length > 0) {
-    const [who, end] = (["who", "end"] as const).map((key) => inTheWay.map((each) => each[key]).join("; "));
-    const remedy = `it goes on by itself when that has ended. This ends it now: ${psql(container, plan, end!)}`;
-    return [fail("subscription", `${state}: it waits for ${who}`, remedy, node)];
-  }
-  if (state === "copies" || state === "stands still") {
-    const why = conflict ? `: ${wordsOf(conflict)}` : "";
-    return [fail("subscription", `${state}${why}`, remedyFor(plan, node, container, conflict), node)];
-  }
+  if (state === "copies" || state === "stands still")
+    return [judgeStall(plan, node, container, state, conflict, inTheWay)];
   if (state !== "follows") return [fail("subscription", state, runUp(plan), node)];
   const alike = Map.groupBy(
     tables.filter(({ differences }) => differences.length === 0),

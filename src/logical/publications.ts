@@ -7,15 +7,20 @@ import { type Look, lookAtAll, lookingAt } from "./rights.ts";
 /** Schema changes reach every subscriber by this publication (see setup.sql). */
 export const ownPublication = "postgres_cluster";
 
-/** Publications with this comment are the stack config's; users may have others, such as for Debezium. As in truncations.sql. */
+/** Publications with this comment are the stack config's; users may have others, such as for Debezium. As in the SQL files. */
 const mark = "declared in the stack config";
 
 /**
  * Brings the publications to what is declared, in the open transaction. PostgreSQL is asked whether the application can
  * still write, and its catalogue whether subscribers can follow. Throws a UserError that names the publication's place in
- * the stack config; nothing has changed once the transaction is rolled back.
+ * the stack config; nothing has changed once the transaction is rolled back. `tolerated`: tables whose updates fail already, which is no
+ * reason to refuse an edit.
  */
-export async function setPublications(client: Client, { publications }: LogicalSpec): Promise<void> {
+export async function setPublications(
+  client: Client,
+  { publications }: LogicalSpec,
+  tolerated: readonly Unidentified[],
+): Promise<void> {
   const { rows } = await client.query(
     "select pubname as name, obj_description(oid, 'pg_publication') as comment from pg_publication",
   );
@@ -27,12 +32,19 @@ export async function setPublications(client: Client, { publications }: LogicalS
   const unsent = (await client.query("delete from postgres_cluster.unsent returning relation")).rows.map(
     ({ relation }) => relation,
   );
+  // A schema file may have removed what was in the way.
+  await client.query("select postgres_cluster.identify_rows(to_regclass(name)) from unnest($1::text[]) name", [
+    tolerated.map(({ table }) => table),
+  ]);
   for (const { name, comment } of rows) {
     const declared = publications.some((each) => each.name === name);
     if (comment === mark && !declared) await client.query(`drop publication ${pg.escapeIdentifier(name)}`);
   }
   for (const [index, publication] of publications.entries()) {
-    await asDeclared(`publications[${index}] (${publication.name})`, () => declare(client, publication, unsent));
+    await asDeclared(`publications[${index}] (${publication.name})`, async () => {
+      await declare(client, publication, unsent);
+      await refuseUnwritable(client, publication, tolerated);
+    });
   }
   const [ambiguous] = await findAmbiguous(client, publications);
   if (ambiguous) throw new UserError(ambiguous);
@@ -76,11 +88,10 @@ async function declare(client: Client, publication: PublicationSpec, unsent: rea
     if (there) await client.query(`drop publication ${name}`);
     await client.query(`alter publication ${temporary} rename to ${name}`);
   }
+  await client.query(`comment on publication ${name} is '${mark}'`);
   await client.query("select from postgres_cluster.publish_tables(false)");
   await client.query("select postgres_cluster.identify_rows(oid) from pg_class where oid = any($1)", [unsent]);
-  await client.query(`comment on publication ${name} is '${mark}'`);
   await client.query("select postgres_cluster.watch_partitions()");
-  await refuseUnwritable(client, publication);
 }
 
 const temporary = "postgres_cluster_new";
@@ -107,17 +118,38 @@ function definition({ tables, allTables, operations }: PublicationSpec, name: st
 /** What has become unwritable since it was declared, such as a table without a key in a published schema. */
 export async function examinePublications(client: Client, { publications }: LogicalSpec): Promise<readonly string[]> {
   const problems = [...(await findAmbiguous(client, publications))];
+  const tolerated = await findUnidentified(client);
   for (const [index, publication] of publications.entries()) {
     await client.query("begin");
-    await asDeclared(`publications[${index}] (${publication.name})`, () => refuseUnwritable(client, publication)).catch(
-      (error) => {
-        if (!(error instanceof UserError)) throw error;
-        problems.push(error.message);
-      },
-    );
+    await asDeclared(`publications[${index}] (${publication.name})`, () =>
+      refuseUnwritable(client, publication, tolerated),
+    ).catch((error) => {
+      if (!(error instanceof UserError)) throw error;
+      problems.push(error.message);
+    });
     await client.query("rollback");
   }
   return problems;
+}
+
+/** A table whose updates and deletes PostgreSQL refuses, since subscribers could not apply them (identity.sql). */
+export interface Unidentified {
+  /** As SQL. */
+  readonly table: string;
+  readonly reason: string;
+}
+
+/** Among published tables, their partitions, and new tables that `up` is about to publish. */
+export async function findUnidentified(client: Client): Promise<readonly Unidentified[]> {
+  const { rows } = await client.query(
+    `select relation::text as table, reason from (
+       select distinct coalesce(relid, root) as relation
+         from (select prrelid::regclass from postgres_cluster.published where pubupdate or pubdelete
+               union select relation from postgres_cluster.unsent) roots(root) left join pg_partition_tree(root) on true) tables,
+       postgres_cluster.why_unidentified(relation) reason
+      where reason is not null order by 1`,
+  );
+  return rows;
 }
 
 /**
@@ -175,15 +207,22 @@ const publishedTables = `
    where pubname = $1 order by 1`;
 
 /** Refuses what would stop the application's writes, or the subscribers at a later one. */
-async function refuseUnwritable(client: Client, { name }: PublicationSpec): Promise<void> {
+async function refuseUnwritable(
+  client: Client,
+  { name }: PublicationSpec,
+  tolerated: readonly Unidentified[],
+): Promise<void> {
   const look = await lookingAt(client);
-  const { rows } = await client.query(publishedTables, [name]);
+  const isChecked = (table: string) => tolerated.every((each) => each.table !== table);
+  const rows = (await client.query(publishedTables, [name])).rows.filter(({ table }) => isChecked(table));
   // PostgreSQL checks the replica identity when a statement begins, also if that is only explained.
   const writes = rows.flatMap(({ table, partitioned, partitions, pubupdate, pubdelete, assignment }) =>
-    (partitioned ? (partitions ?? []) : [table]).flatMap((each: string) => [
-      ...(pubupdate ? [`explain update only ${each} set ${assignment} where false`] : []),
-      ...(pubdelete ? [`explain delete from only ${each} where false`] : []),
-    ]),
+    (partitioned ? (partitions ?? []) : [table])
+      .filter(isChecked)
+      .flatMap((each: string) => [
+        ...(pubupdate ? [`explain update only ${each} set ${assignment} where false`] : []),
+        ...(pubdelete ? [`explain delete from only ${each} where false`] : []),
+      ]),
   );
   await lookAtAll(client, writes);
   for (const row of rows) {
@@ -205,10 +244,9 @@ async function refuseUnwritable(client: Client, { name }: PublicationSpec): Prom
   }
 }
 
-/** Without a key, a subscriber finds a row by comparing all of it, with the operators that this function uses as well. */
+/** Without a key, a subscriber finds a row by comparing all of it, with the operators that `distinct` uses as well. */
 async function refuseIncomparable(look: Look, table: string, type: string): Promise<void> {
-  const element = type.replace(/(\[\])+$/, ""); // arrays are compared element by element
-  await look(`select array_position(array[null::${element}], null::${element})`).catch((error) => {
+  await look(`select distinct null::${type} where false`).catch((error) => {
     if (!(error instanceof pg.DatabaseError)) throw error;
     throw new UserError(`table ${table} has no key, and subscribers can't compare its rows: ${error.message}
   HINT: ${addKey}`);

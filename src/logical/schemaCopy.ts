@@ -11,16 +11,27 @@ import { ThrowAwayContainer } from "../place/throwAway.ts";
 import { runAs } from "./rights.ts";
 import { publisherConninfo, type Subscriber } from "./subscriber.ts";
 
+const sqlFiles = [
+  "setup.sql",
+  "../follow/running.sql",
+  "../follow/repeating.sql",
+  "truncations.sql",
+  "identity.sql",
+  "changes.sql",
+];
+
+/** As SQL: whether the event triggers that send schema changes are in place. */
+export const sendsChanges = `(select count(*) = 2 from pg_event_trigger
+  where evtname in ('postgres_cluster_changes', 'postgres_cluster_drops') and evtenabled in ('O', 'A'))`;
+
 /** Creates or updates what this mode keeps in a node's database; does nothing if it is as it should be. */
 export async function setUp(client: Client, owner: string): Promise<void> {
-  const text = ["setup.sql", "../follow/running.sql", "../follow/repeating.sql", "truncations.sql", "changes.sql"].map(
-    (file) => readFileSync(new URL(file, import.meta.url), "utf8"),
-  );
+  const text = sqlFiles.map((file) => readFileSync(new URL(file, import.meta.url), "utf8"));
   const sql = text.join("\n").replaceAll("OWNER", pg.escapeIdentifier(owner));
   const version = hash("sha256", sql);
   const { rows } = await client.query(
     `select obj_description(to_regnamespace('postgres_cluster'), 'pg_namespace') as version,
-      (select count(*) = 2 from pg_event_trigger where evtname in ('postgres_cluster_changes', 'postgres_cluster_drops')) as sends`,
+      ${sendsChanges} as sends`,
   );
   if (rows[0].version === version && rows[0].sends) return;
   await client.query(`begin; ${sql}; comment on schema postgres_cluster is '${version}'; commit`);

@@ -68,8 +68,31 @@ begin
     perform postgres_cluster.repeat(new.sql);
     perform set_config(key, value, true) from jsonb_each_text(before);
   end if;
+  if current_setting('session_replication_role') = 'replica' and new.sql ~* '\m(function|check|generated|expression)\M' then
+    perform postgres_cluster.pin_search_paths(new.search_path);
+  end if;
   perform set_config('postgres_cluster.running', '', true);
   return new;
+end $$;
+
+-- On a subscriber: a worker has an empty search_path, so a function that a check or a generated column calls would not find what it names
+-- without a schema. Those get `path`, their own schema and `public`.
+create or replace function postgres_cluster.pin_search_paths(path text) returns void language plpgsql set search_path = '' as $$
+declare called record;
+begin
+  for called in
+    select distinct p.oid::regprocedure::text as name, concat_ws(', ', nullif(path, ''), pronamespace::regnamespace, 'public') as path
+      from pg_depend d join pg_proc p on p.oid = refobjid join pg_language l on l.oid = prolang
+     where refclassid = 'pg_proc'::regclass and lanname in ('sql', 'plpgsql') and prosqlbody is null and pg_has_role(proowner, 'usage')
+       and (classid = 'pg_constraint'::regclass or classid = 'pg_attrdef'::regclass and exists (
+              select from pg_attrdef a join pg_attribute on attrelid = adrelid and attnum = adnum where a.oid = objid and attgenerated <> ''))
+       and not exists (select from unnest(proconfig) setting where starts_with(setting, 'search_path='))
+       and not exists (select from pg_depend where classid = d.refclassid and objid = p.oid and deptype = 'e')
+  loop
+    perform set_config('search_path', called.path, true);
+    execute pg_catalog.format('alter function %s set search_path from current', called.name);
+    perform pg_catalog.set_config('search_path', '', true);
+  end loop;
 end $$;
 
 -- Runs what the publisher has run before. What fails for good would keep everything else from arriving, too.
@@ -85,6 +108,13 @@ exception
       raise warning 'left out: rows that it refers to are not here (%)', statement;
     end;
   when others then
+    -- Its query may fail on a subscriber's rows, or read a materialized view that was refreshed on the publisher alone.
+    if sqlstate ~ '^(2[12]|55000|P0)' and (select words ~ '^create materialized view\M' from postgres_cluster.split(statement) limit 1)
+       and statement !~* '\mwith\s+no\s+data\s*$' then
+      raise warning 'created without rows: % (%)', sqlerrm, statement;
+      perform postgres_cluster.repeat(regexp_replace(statement, '\mwith\s+data\s*$', '', 'i') || E'\n with no data');
+      return;
+    end if;
     if postgres_cluster.waits(sqlstate, sqlerrm, statement) then raise; end if;
     raise warning 'left out: % (%)', sqlerrm, statement;
 end $$;

@@ -13,6 +13,8 @@ export interface Structure {
   /** As SQL. */
   readonly table: string;
   readonly partitioned?: boolean;
+  /** Whether its rows are being copied. */
+  readonly copying?: boolean;
   readonly columns: Readonly<Record<string, Column>>;
   /** By their names, unique indexes among them, each with the statement that makes it. */
   readonly constraints: Readonly<Record<string, Constraint>>;
@@ -32,6 +34,8 @@ interface Constraint {
   /** Those are not checked for what is replicated. */
   readonly foreign: boolean;
   readonly check?: boolean;
+  /** Whether it is `not valid`: older rows need not meet it. */
+  readonly unvalidated?: boolean;
   readonly drop: string;
   /** Whether it is about a column that is not sent: the subscriber's rows need not meet it. */
   readonly unsent?: boolean;
@@ -69,21 +73,22 @@ async function findDifferences(publisher: Client, subscriber: Client, tables: re
 
 const structures = `
   select name as table, (select relkind = 'p' from pg_class where oid = relation) as partitioned,
+    exists (select from pg_subscription_rel where srrelid = relation and srsubstate in ('i', 'd')) as copying,
     (select coalesce(jsonb_object_agg(attname, jsonb_build_object('type', format_type(atttypid, atttypmod), 'required', attnotnull,
             'filled', atthasdef or attidentity <> '', 'unsent', attnum = any(unsent))), '{}')
        from pg_attribute where attrelid = relation and attnum > 0 and not attisdropped) as columns,
     (select coalesce(jsonb_object_agg(each.name, jsonb_build_object('definition', definition, 'foreign', is_foreign, 'drop', removal,
-            'check', is_check, 'unsent', about && unsent)), '{}')
+            'check', is_check, 'unvalidated', unvalidated, 'unsent', about && unsent)), '{}')
        from (select conname, format('alter table %s add constraint %I %s', relation, conname,
-                    regexp_replace(pg_get_constraintdef(oid), ' NOT VALID$', '')), contype = 'f', contype = 'c',
+                    regexp_replace(pg_get_constraintdef(oid), ' NOT VALID$', '')), contype = 'f', contype = 'c', not convalidated,
                     format('alter table %s drop constraint %I', relation, conname), conkey
                from pg_constraint where conrelid = relation and contype in ('c', 'f', 'p', 'u', 'x')
              union all
-             select relname, replace(pg_get_indexdef(indexrelid), ' ON ONLY ', ' ON '), false, false, format('drop index %s', indexrelid::regclass),
+             select relname, replace(pg_get_indexdef(indexrelid), ' ON ONLY ', ' ON '), false, false, false, format('drop index %s', indexrelid::regclass),
                     array(select refobjsubid::int2 from pg_depend where classid = 'pg_class'::regclass and objid = indexrelid and refobjid = relation)
                from pg_index join pg_class on oid = indexrelid where indrelid = relation and indisunique
                 and not exists (select from pg_constraint where conindid = indexrelid and conrelid = relation)
-            ) each(name, definition, is_foreign, is_check, removal, about)) as constraints
+            ) each(name, definition, is_foreign, is_check, unvalidated, removal, about)) as constraints
     from jsonb_to_recordset($1) t(name text, sent text), to_regclass(name) relation, lateral (select array(select attnum from pg_attribute
            where attrelid = relation and attnum > 0 and attgenerated = '' and attname <> all(sent::name[])) as unsent) u
    where relation is not null`;
@@ -114,9 +119,10 @@ export function compareStructure(ours: Structure, copy: Structure): readonly Dif
   const tooMany = Object.entries(copy.constraints).filter(
     ([name, { foreign }]) => differs(name) && (!foreign || name in ours.constraints),
   );
-  // Before PostgreSQL 18, a partitioned table takes no foreign key that is `not valid`.
+  // Before PostgreSQL 18, a partitioned table takes no foreign key that is `not valid`. For checks, see unvalidated.ts.
   const missing = Object.entries(ours.constraints).filter(
-    ([name, { unsent, foreign }]) => differs(name) && !unsent && !(foreign && copy.partitioned),
+    ([name, { unsent, foreign, check, unvalidated }]) =>
+      differs(name) && !unsent && !(foreign && copy.partitioned) && !(check && unvalidated && copy.copying),
   );
   const risky = Object.entries(copy.constraints).filter(
     ([name, { unsent, check }]) => unsent && check && !differs(name),
@@ -135,10 +141,10 @@ export function compareStructure(ours: Structure, copy: Structure): readonly Dif
       statement: drop,
       precaution: true,
     })),
-    ...missing.map(([name, { definition, foreign }]) => ({
+    ...missing.map(([name, { definition, foreign, unvalidated }]) => ({
       table,
       problem: `lacks the constraint ${name}`,
-      statement: foreign ? `${definition} not valid` : definition,
+      statement: foreign || unvalidated ? `${definition} not valid` : definition,
       demands: true,
     })),
   ];

@@ -1,10 +1,11 @@
 import pg, { type Client } from "pg";
 import { UserError } from "../core/userError.ts";
-import { conflictsIn, lastError, sqlName } from "../follow/conflicts.ts";
+import { conflictsIn, copyAgain, lastError, remedyFor, rowNotIdentified, sqlName } from "../follow/conflicts.ts";
 import { awaitPosition, createSlot, dropSubscription, hasSlot } from "../follow/subscription.ts";
-import { inTransaction, patiently } from "../follow/waiting.ts";
+import { inTransaction, lockPatience, patiently } from "../follow/waiting.ts";
 import { ownPublication } from "./publications.ts";
 import { catchUpSchema, copySchema, takeOver } from "./schemaCopy.ts";
+import { authorOf } from "./schemaFiles.ts";
 import { mendTables } from "./structure.ts";
 import { publisherConninfo, type Subscriber, subscriptionName } from "./subscriber.ts";
 import {
@@ -16,18 +17,28 @@ import {
   recordCopies,
   statements,
 } from "./tables.ts";
+import { dropUnvalidatedChecks } from "./unvalidated.ts";
 
 /** Brings one subscriber to what is declared, and copies what it lacks: the schema, and the rows of single tables. */
 export async function convergeSubscriber(subscriber: Subscriber): Promise<void> {
   await copySchema(subscriber);
   await takeOver(subscriber);
+  const { searchPath } = await authorOf(subscriber.publisher.client, subscriber.plan.owner);
+  await subscriber.here.client.query("select postgres_cluster.pin_search_paths($1)", [searchPath]);
   const name = subscriptionName(subscriber.node);
   if (!(await followsSlot(subscriber))) await subscribe(subscriber);
+  const dropped = [await dropUnvalidatedChecks(subscriber)];
   await setPublicationsRead(subscriber);
   if (!(await canTravelAsBytes(subscriber))) await setBinary(subscriber, false); // it could not go on
   const published = await publishedTables(subscriber);
-  const { publisher, container } = subscriber;
-  const explain = async () => `${await lastError(container)}\n\`verify\` says what to do.`;
+  const { plan, node, here, publisher, container } = subscriber;
+  const explain = async () => {
+    const conflict = conflictsIn(await container.logTail(200)).at(-1);
+    const remedy = /conflicting key|duplicate key/.test(conflict?.message ?? "")
+      ? `What to do: ${remedyFor(plan, node, container, conflict)}`
+      : "`verify` says what to do.";
+    return `${await lastError(container)}\n${remedy}`;
+  };
   const caughtUp = () => awaitPosition(publisher.client, name, explain);
   // What is still to come may have made the same by then: it is passed over (setup.sql).
   const mend = (which: () => Promise<readonly PublishedTable[]>) => async (error: unknown) => {
@@ -39,13 +50,28 @@ export async function convergeSubscriber(subscriber: Subscriber): Promise<void> 
     const name = conflictsIn(await container.logTail(200)).at(-1)?.table;
     return published.filter(({ table }) => name !== undefined && sqlName(table) === sqlName(name));
   };
+  // The publisher no longer accepts such a change (identity.sql), but one may be in the stream already. A new copy begins after it.
+  const copied = new Set<string>();
+  const skipUnidentified = async (error: unknown): Promise<void> => {
+    const { message = "" } = conflictsIn(await container.logTail(200)).at(-1) ?? {};
+    const [blocking] = await inTheWay();
+    if (!(error instanceof UserError) || !rowNotIdentified.test(message) || !blocking || copied.has(blocking.table))
+      throw error;
+    copied.add(blocking.table);
+    here.say(`${node}: copies ${blocking.table} again, since a change of it can't be applied: ${message}`);
+    await patiently(here, () => here.client.query(copyAgain(blocking.table)), lockPatience);
+    await caughtUp().catch(skipUnidentified);
+  };
   await caughtUp()
     .catch(mend(inTheWay))
-    .catch(mend(async () => published));
+    .catch(mend(async () => published))
+    .catch(skipUnidentified);
   await mendTables(subscriber, published, caughtUp);
   await setBinary(subscriber, await canTravelAsBytes(subscriber));
   await matchTables(subscriber);
+  dropped.push(await dropUnvalidatedChecks(subscriber));
   await awaitCopies(subscriber);
+  if (dropped.includes(true)) await mendTables(subscriber, await publishedTables(subscriber), caughtUp);
 }
 
 /** Whether there is a subscription, and a slot from which it can go on. */

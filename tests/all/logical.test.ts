@@ -104,7 +104,7 @@ test("a dump empties no search_path for the next file, and names may need quotes
 /** Does what is printed. Returns for how many faults. */
 async function follow(): Promise<number> {
   const faults = await stack.faults();
-  const commands = faults.map(({ remedy = "" }) => /npm run psql (?:'[^']*'|\\'|[^;'])*/.exec(remedy)?.[0]);
+  const commands = faults.map(({ remedy = "" }) => /npm run psql (?:'[^']*'|\\'|[^;'\n])*/.exec(remedy)?.[0]);
   for (const command of commands) await stack.cluster.paste(command ?? "exit 1");
   return faults.length;
 }

@@ -223,16 +223,6 @@ test("every new table can be updated, whether its primary key identifies a row o
   expect(await stack.onPublisher("select relreplident from pg_class where relname = 'keyed'")).toEqual([
     { relreplident: "d" },
   ]);
-
-  // Its rows can't be found again. That is said, and what `verify` advises then works.
-  const said = await asOwner("create table payloads (payload json); insert into payloads values ('1')");
-  expect(said.join()).toContain("Add a primary key");
-  await asOwner("update payloads set payload = '2'");
-  const remedies = (await stack.faults()).map(({ remedy }) => remedy).join();
-  const key = /alter table "public"\."payloads" add column \w+ [\w ]+ primary key/.exec(remedies)![0];
-  await asOwner(key);
-  await stack.cluster.up();
-  expect(await outcome("payloads")).toEqual([[], [1]]);
 });
 
 test("a thousand tables arrive by one string, and an edit is applied to them", async () => {

@@ -45,7 +45,7 @@ test.for([
     "",
     `postgres_cluster.allow_truncate('\\''orders'\\'', '\\''items'\\'')`,
   ],
-  ["could not identify an equality operator for type json", "", target, 'alter table "public"."t" add column row_id'],
+  ["could not identify an equality operator for type json", "", target, 'it copies "public"."t" again'],
   ['type "vector" does not exist', "", target, "databases: [{ name: app, extensions: [its name] }]"],
 ] as const)("%s: the remedy leaves nothing out", ([message, detail, relation, remedy]) => {
   const log = [`ERROR:  ${message}`, ...(detail ? [`DETAIL:  ${detail}`] : []), context(relation)].join("\n");
