@@ -134,7 +134,8 @@ export function remedyFor(
   if (/conflicting key|duplicate key/.test(message)) {
     return `remove the row of ${node} that is in the way, or all of them, and copy the table again: ${again}`;
   }
-  return `remove the cause; its log says more: ${log}`;
+  return `remove the cause; its log says more: ${log}
+     If the publisher no longer has that row, remove all rows of ${name} on ${node}, and copy the table again: ${again}`;
 }
 
 const declareExtension = ({ stack, database }: ClusterPlan): string =>

@@ -151,6 +151,18 @@ create or replace function postgres_cluster.has_rows(target regclass) returns bo
   select coalesce(sum(pg_relation_size(relid)), 0) > 0 from (select target as relid union select relid from pg_partition_tree(target)) t
 $$;
 
+-- Some types of the system catalogues can be written as text, but not be read again.
+create or replace function postgres_cluster.refuse_unreadable(target regclass) returns void language plpgsql set search_path = '' as $$
+declare unreadable record;
+begin
+  select attname, atttypid::regtype as type into unreadable from pg_attribute
+   where attrelid = target and attnum > 0 and atttypid = any('{pg_node_tree, pg_ndistinct, pg_dependencies, pg_mcv_list}'::regtype[])
+     and exists (select from postgres_cluster.published where prrelid = target and coalesce(attnum = any(prattrs), true));
+  if unreadable.attname is not null then
+    raise feature_not_supported using message = format('column %I has the type %s, which accepts no input; cast it to text', unreadable.attname, unreadable.type);
+  end if;
+end $$;
+
 create or replace function postgres_cluster.send_tables(tag text, changed oid[]) returns void language plpgsql set search_path = '' as $$
 declare
   added record;
@@ -164,7 +176,7 @@ begin
     if added.is_new and postgres_cluster.has_rows(added.target) then perform postgres_cluster.send_rows(added.target); end if;
   end loop;
   for target in select oid from pg_class where oid = any(array(select postgres_cluster.with_descendants(changed))) and relkind in ('r', 'p') loop
-    perform postgres_cluster.identify_rows(target);
+    perform postgres_cluster.refuse_unreadable(target), postgres_cluster.identify_rows(target);
     continue when tag <> 'ALTER TABLE' or (target <> all(changed) and (select relispartition from pg_class where oid = target));
     -- Rows arrive without what `columns` leaves out.
     perform postgres_cluster.send(format('alter table %s alter column %I drop not null', target, attname)) from pg_attribute
@@ -316,7 +328,7 @@ begin
         perform postgres_cluster.send_drop(tg_tag, context);
       end if;
     exception when others then
-      if tg_tag !~ '^(CREATE TABLE|SELECT INTO|GRANT|REVOKE|COMMENT)'
+      if tg_tag !~ '^(CREATE TABLE|SELECT INTO|GRANT|REVOKE|COMMENT)' or sqlstate = '0A000' -- feature_not_supported: `up` could not do it either
          or tg_tag = 'CREATE TABLE' and exists (select from pg_event_trigger_ddl_commands() join pg_class on oid = objid where relispartition) then
         raise exception 'this change can''t be replicated to subscribers: %', sqlerrm using errcode = sqlstate,
           hint = 'Nothing was changed. If it was sent together with other statements, send it alone.';

@@ -212,6 +212,7 @@ test("a change that can't be replicated is refused, and changes nothing", async 
   for (const change of [
     "create domain many as passing[]",
     "alter table lasting add p passing",
+    "create table snapshot as select * from pg_attrdef",
     "begin; alter table lasting add a int; rollback; alter table lasting add b int",
   ]) {
     await expect(run("create temp table passing (id int)", change)).rejects.toThrow(
