@@ -1,6 +1,7 @@
 import { existsSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 import { parse } from "yaml";
+import { isSpread } from "../core/addresses.ts";
 import type { Change } from "../core/changes/change.ts";
 import { type Changes, compare, type Declared } from "../core/changes/compare.ts";
 import { renderChanges } from "../core/changes/review.ts";
@@ -16,7 +17,7 @@ import { live } from "../live.ts";
 import { trySettings } from "../nodes/trySettings.ts";
 import { containerOf } from "../place/cluster.ts";
 import { prepareFolder } from "../place/folder.ts";
-import { imageOf } from "../place/images.ts";
+import { imageNameOf } from "../place/images.ts";
 import { warnOfOtherNetworks } from "../place/network.ts";
 import { Connections } from "../place/sql.ts";
 import { lossesOfLeaders } from "./losses.ts";
@@ -122,7 +123,8 @@ async function whyInvalid(former: Declared, { spec, plan }: Declared): Promise<s
   const [old, now] = [former.plan, plan].map(({ scopes }) => parse(scopes[0]!.settings));
   const foldersOf = ({ containers }: ClusterPlan) => containers.flatMap(({ folder = [] }) => folder);
   const known = new Set(foldersOf(former.plan).map(({ host }) => host));
-  const folders = foldersOf(plan).filter(({ host }) => !known.has(host) && existsSync(host));
+  // On another host, `up` checks the folder.
+  const folders = isSpread(plan) ? [] : foldersOf(plan).filter(({ host }) => !known.has(host) && existsSync(host));
   const container = containerOf(former.plan, former.plan.nodes[0]!.name);
   const image = (await container.inspect())?.Image;
   if (image === undefined) return undefined;
@@ -150,5 +152,6 @@ async function isEnded(node: string, { plan }: Declared, { list }: Changes, imag
   const ending = ["network", "replace", "clone", "remove"];
   if (list.some(({ cost, nodes }) => ending.includes(cost) && (nodes.length === 0 || nodes.includes(node))))
     return true;
-  return (await imageOf(containerOf(plan, node)))?.names.includes(image) === false;
+  const present = await imageNameOf(containerOf(plan, node));
+  return present !== undefined && present !== image;
 }

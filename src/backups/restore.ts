@@ -13,11 +13,11 @@ import { otherVersionOf, versionOf, versions } from "../core/postgres/versions.t
 import { loadSpecFromFile, readStackFile } from "../core/read/fromFile.ts";
 import type { ClusterSpec } from "../core/spec.ts";
 import { UserError } from "../core/userError.ts";
+import { imageOf } from "../place/buildImage.ts";
 import { containerOf } from "../place/cluster.ts";
 import type { Container } from "../place/container.ts";
 import { type Prepared, prepare } from "../toolchain/prepare.ts";
 import { projectDir } from "../toolchain/project.ts";
-import { pulumi } from "../toolchain/stack.ts";
 import { specOf, withoutOthers, withVersion } from "../upgrade/declare.ts";
 import { discard, exchange, firstNodes, type Leaders, leaders } from "./exchange.ts";
 import { followRestore, MomentNotCovered } from "./followRestore.ts";
@@ -118,9 +118,11 @@ async function restoreVersion(options: RestoreOptions, target: RestoreTarget | u
   say(`${as ?? stack}: ${goal}`);
   if (!isSpread(source)) await prepare({ docker: "install", baseImage: true });
   if (as) await declare(source, text, as);
-  const plan = planCluster(await loadSpecFromFile(projectDir, as ?? stack));
+  const spec = await loadSpecFromFile(projectDir, as ?? stack);
+  const plan = planCluster(spec);
   const prepared = await prepare({ pulumi: true, stack: plan.stack });
-  const image = await buildImage(prepared, plan);
+  await buildImage(prepared, plan);
+  const image = imageOf(spec).name;
   const secrets = await secretsOf(prepared, source);
   if (source.postgres === present.postgres) await handOverWal(planCluster(source));
   const led = await leaders(plan);
@@ -252,7 +254,7 @@ async function replacePresent(work: Work, led: Leaders, goal: string): Promise<n
 }
 
 /** The stack's own, which its `up` would build anyway. */
-async function buildImage(prepared: Prepared, { stack, hosts }: ClusterPlan): Promise<string> {
+async function buildImage(prepared: Prepared, { stack, hosts }: ClusterPlan): Promise<void> {
   const images = hosts.flatMap((host) => [nameOn("host", host), nameOn("image", host)]);
   const targets = ["--target", "**PostgresCluster::*", ...images.flatMap((name) => ["--target", `**::${name}`])];
   const only = ["--message", forRestore, ...targets];
@@ -260,9 +262,6 @@ async function buildImage(prepared: Prepared, { stack, hosts }: ClusterPlan): Pr
   const code = await runPulumi(prepared, ["up", "--yes", "--skip-preview", "--stack", stack, ...only]);
   delete process.env[lookedAt];
   if (code !== 0) throw new UserError("The image could not be built: the reason is above.");
-  const { deployment } = JSON.parse(await pulumi(prepared, ["stack", "export", "--stack", stack]));
-  const { outputs } = deployment.resources.find(({ urn }: { urn: string }) => urn.endsWith(`::${images.at(-1)}`));
-  return outputs.imageId ?? outputs.stdout;
 }
 
 /** What a cluster that still runs has written since its last whole WAL file belongs to what can be restored. */

@@ -9,7 +9,7 @@ import { loadSpecFromFile } from "../core/read/fromFile.ts";
 import { stackConfigPath } from "../core/spec.ts";
 import { UserError } from "../core/userError.ts";
 import { Patroni } from "../nodes/patroni.ts";
-import { imageOf, isSameImage, renewPool } from "../place/images.ts";
+import { imageNameOf, renewPool } from "../place/images.ts";
 import { ensureBaseImage } from "../toolchain/baseImage.ts";
 import { type Prepared, prepare } from "../toolchain/prepare.ts";
 import { createProgress } from "../toolchain/run.ts";
@@ -56,9 +56,9 @@ export async function rollOut(prepared: Prepared, stack: string, allowDataLoss =
     const standbys = patroni.scope.nodes.filter((node) => node !== leader);
     const code = await up({ stack, yes: true, allowDataLoss, rest: await targets(prepared, plan, standbys) });
     if (code !== 0) return code;
-    const image = (node: string) => imageOf(patroni.container(node));
+    const image = (node: string) => imageNameOf(patroni.container(node));
     // Else there was nothing to replace.
-    if (!isSameImage(await image(leader), await image(standbys[0]!), stack)) await switchover({ stack, allowDataLoss });
+    if ((await image(leader)) !== (await image(standbys[0]!))) await switchover({ stack, allowDataLoss });
   }
   return up({ stack, yes: true, allowDataLoss, rest: [] });
 }
