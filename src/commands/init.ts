@@ -17,7 +17,7 @@ import { ownersOnDocker, projectId } from "../toolchain/ownership.ts";
 import { ifThere } from "../toolchain/project.ts";
 import { callerPulumiHome } from "../toolchain/pulumi.ts";
 import { findBackend, stackStateFile } from "../toolchain/stack.ts";
-import { packageText, programFile, programText, projectText, stackText } from "./scaffold.ts";
+import { packageText, programs, projectText, stackText } from "./scaffold.ts";
 import { inCharge } from "./signals.ts";
 
 export interface InitOptions {
@@ -46,10 +46,11 @@ export async function init({ here, stack, commands }: InitOptions): Promise<numb
       .toLowerCase()
       .replaceAll(/[^a-z0-9]+/g, "-")
       .replace(/^-/, "") || "project";
+  const program = !dependsOnUs(folder) || readPackage(folder).type === "module" ? ".program.mjs" : ".program.cjs";
   const files = {
-    "Pulumi.yaml": projectText(`${name}-${randomBytes(4).toString("hex")}`),
+    "Pulumi.yaml": projectText(`${name}-${randomBytes(4).toString("hex")}`, program),
     // A project of an earlier version has its program under another name.
-    ...((isNew || projectId(folder) !== undefined) && { [programFile]: programText }),
+    ...((isNew || projectId(folder) !== undefined) && { [program]: programs[program] }),
     [stackConfigPath(stack)]: stackFile,
     "package.json": packageText(commands),
   };

@@ -3,28 +3,31 @@ import { projectName } from "../core/spec.ts";
 
 // The files that `init` writes. They hold nothing that a later version of the package would have to change.
 
-/** Hidden, because `tsc` passes over hidden files whatever an application's `include` and `allowJs` say. */
-export const programFile = ".program.cjs";
-
-/** CommonJS, which Pulumi loads whatever `type` the package.json beside it has. */
-export const programText = `// The cluster that configs/Pulumi.<stack>.yaml declares.
-module.exports = async () => {
-  const { PostgresCluster } = await import("${packageJson.name}");
-  return (await PostgresCluster.ofStack()).outputs;
-};
-`;
-
-/** The index.ts of a clone, and of a project that an earlier `init` has made. `module`: where the component comes from. */
+/** The program as an ES module, which is also a clone's index.ts. `module`: where the component comes from. */
 export const indexText = (module: string): string => `import { PostgresCluster } from "${module}";
 
 // The cluster that configs/Pulumi.<stack>.yaml declares.
 export default (await PostgresCluster.ofStack()).outputs;
 `;
 
-export const projectText = (id: string): string => `name: ${projectName}
+/**
+ * By file name. Pulumi loads a program as the `type` of the package.json beside it says. Hidden, because `tsc` passes over hidden files
+ * whatever an application's `include` and `allowJs` are.
+ */
+export const programs = {
+  ".program.mjs": indexText(packageJson.name),
+  ".program.cjs": `// The cluster that configs/Pulumi.<stack>.yaml declares.
+module.exports = async () => {
+  const { PostgresCluster } = await import("${packageJson.name}");
+  return (await PostgresCluster.ofStack()).outputs;
+};
+`,
+} as const;
+
+export const projectText = (id: string, main: string): string => `name: ${projectName}
 description: PostgreSQL, replicated
 projectId: ${id} # tells this project's clusters from others of the same name; never change it
-main: ${programFile}
+main: ${main}
 stackConfigDir: configs
 options:
   refresh: always # a container that is gone shows only when Pulumi looks
@@ -52,5 +55,5 @@ export const stackText = (postgres: number, port: number): string => `config:
 export function packageText(commands: readonly string[]): string {
   const scripts = Object.fromEntries(commands.map((command) => [command, `exec ${packageJson.name} ${command}`]));
   const { allowScripts } = packageJson;
-  return `${JSON.stringify({ name: "database", private: true, scripts, allowScripts }, null, 2)}\n`;
+  return `${JSON.stringify({ name: "database", private: true, type: "module", scripts, allowScripts }, null, 2)}\n`;
 }

@@ -9,7 +9,7 @@ import { hashSchema } from "../logical/schemaFiles.ts";
 import { ifThere, packageDir, privateDir, projectDir } from "../toolchain/project.ts";
 import { replaceFile } from "../toolchain/stack.ts";
 import type { RecordedResource } from "../toolchain/state.ts";
-import { indexText, programFile, programText } from "./scaffold.ts";
+import { indexText, programs } from "./scaffold.ts";
 
 /** Of this code, what Pulumi's program consists of. */
 const folders = ["components", "src"];
@@ -23,7 +23,9 @@ export function hashOfAll(spec: ClusterSpec, resources: readonly RecordedResourc
   const installed = read("node_modules/.package-lock.json");
   const main = String(parseDocument(read("Pulumi.yaml") ?? "").get("main"));
   const index = indexText(isInstalled ? "postgres-cluster" : "./components/postgresCluster.ts");
-  const isOurs = main === programFile ? read(main) === programText : main === "index.ts" && read(main) === index;
+  const isOurs = Object.entries({ ...programs, "index.ts": index }).some(
+    ([name, text]) => name === main && read(name) === text,
+  );
   if (!isOurs || installed === undefined || toBeRenewed(resources).length > 0) return undefined;
   const hash = createHash("sha256");
   const add = (...parts: readonly unknown[]) => hash.update(`${JSON.stringify(parts)}\n`);

@@ -164,6 +164,8 @@ test("its types check without skipLibCheck under TypeScript 5, 6 and 7; where np
   await folder.shell(`${remedy}; npx tsc --version | grep 'Version 6'; npx tsc`);
   const preview = `eval "$(npx postgres-cluster env --stack ${name})"; pulumi preview --stack ${name}`;
   expect(await folder.shell(preview)).toMatch(/\d+ to create/);
+  await folder.shell(`rm Pulumi.yaml .program.*; npm pkg set type=commonjs; npx postgres-cluster init --stack ${name}`);
+  expect(await folder.shell(preview)).toMatch(/\d+ to create/);
   // As in the projects that `pulumi new` makes.
   await folder.shell("npm install --save-dev typescript@5; npx tsc; npx tsc --module commonjs --moduleResolution node");
 });
