@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 LEAST = 30  # seconds that a fault lasts before it counts: nodes restart, and others take over
+PLANNED = 300  # the same for the silence of a container that the steps of an upgrade create or replace
 GRAVITY = ["healthy", "degraded", "down"]
 
 
@@ -31,7 +32,7 @@ def judge(told: Mapping[str, Sequence[Measure] | None], config: Mapping[str, Any
     answering = [measures for name in config["nodes"] if (measures := told[name]) is not None]
     leads = any(each.name == "patroni_primary" and each.value for node in answering for each in node)
     silent = {name for name, measures in told.items() if measures is None}
-    found = of_each(told, config["limits"])
+    found = of_each(told, config["limits"], config.get("planned", []))
     for what, is_so in {
         "no node answers": not answering,
         "no node accepts writes": answering and not leads,
@@ -42,10 +43,12 @@ def judge(told: Mapping[str, Sequence[Measure] | None], config: Mapping[str, Any
     return found
 
 
-def of_each(told: Mapping[str, Sequence[Measure] | None], limits: Sequence[Mapping[str, Any]]) -> list[Fault]:
-    """What can be said of a container without knowing the others."""
-    silent = sorted(f"{name} does not answer" for name, measures in told.items() if measures is None)
-    found = [Fault("degraded", what, what) for what in silent]
+def of_each(
+    told: Mapping[str, Sequence[Measure] | None], limits: Sequence[Mapping[str, Any]], planned: Sequence[str] = ()
+) -> list[Fault]:
+    """What can be said of a container without knowing the others. `planned`: those that may be away for longer."""
+    silent = sorted((f"{name} does not answer", name) for name, measures in told.items() if measures is None)
+    found = [Fault("degraded", what, what, PLANNED if name in planned else LEAST) for what, name in silent]
     for limit in limits:
         for instance, measures in told.items():
             for name, labels, value in measures or []:

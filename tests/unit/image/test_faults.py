@@ -1,0 +1,19 @@
+import unittest
+
+from faults import Lasting, Measure, judge
+
+
+class DuringAnUpgrade(unittest.TestCase):
+    def test_a_container_that_a_step_replaces_is_reported_only_if_it_stays_away(self) -> None:
+        now = [0.0]
+        lasting = Lasting(lambda: now[0])
+        told = {"pg-1": [Measure("patroni_primary", {}, 1)], "pg-2": None, "backup-other": None}
+        config = {"nodes": ["pg-1", "pg-2"], "entrances": [], "limits": [], "planned": ["backup-other"]}
+
+        def reported_at(seconds: float) -> list[str]:
+            now[0] = seconds
+            return [each.what for each in lasting(judge(told, config))]
+
+        self.assertEqual(reported_at(0), [])
+        self.assertEqual(reported_at(130), ["pg-2 does not answer"])
+        self.assertEqual(reported_at(300), ["backup-other does not answer", "pg-2 does not answer"])
