@@ -24,7 +24,12 @@ class Measure(NamedTuple):
 
 def measures_in(text: str) -> Iterator[Measure]:
     for name, labels, value in re.findall(r"^(\w+)(?:\{(.*)\})? (\S+)$", text, re.MULTILINE):
-        yield Measure(name, dict(re.findall(r'(\w+)="((?:[^"\\]|\\.)*)"', labels)), float(value))
+        pairs = re.findall(r'(\w+)="((?:[^"\\]|\\.)*)"', labels)
+        yield Measure(name, {key: unescaped(text) for key, text in pairs}, float(value))
+
+
+def unescaped(label: str) -> str:
+    return re.sub(r"\\(.)", lambda each: "\n" if each[1] == "n" else each[1], label)
 
 
 def judge(told: Mapping[str, Sequence[Measure] | None], config: Mapping[str, Any]) -> list[Fault]:

@@ -46,7 +46,7 @@ def of_hosts(config: Mapping[str, Any], memory: Memory) -> list[Fault]:
     beside, name = config.get("beside", {}), socket.gethostname().partition(".")[0]
     if name not in beside:
         return []
-    own = of_each(ask_each(beside[name]), config["limits"])
+    own = of_each(ask_each(beside[name]), config["limits"], config.get("planned", []))
     return memory.share(name, own, [other for other in beside if other != name])
 
 

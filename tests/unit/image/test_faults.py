@@ -1,6 +1,12 @@
 import unittest
 
-from faults import Lasting, Measure, judge
+from faults import Lasting, Measure, judge, measures_in
+
+
+class Labels(unittest.TestCase):
+    def test_a_value_is_read_as_it_was_before_it_was_escaped(self) -> None:
+        (measure,) = measures_in(r'queue{statement="alter table \"User\"\nadd \\n"} 1')
+        self.assertEqual(measure.labels, {"statement": 'alter table "User"\nadd \\n'})
 
 
 class DuringAnUpgrade(unittest.TestCase):
