@@ -3,6 +3,7 @@ import { formatBytes } from "../core/units.ts";
 import { UserError } from "../core/userError.ts";
 import type { Source } from "./checks.ts";
 import { dumpConfigured, restoreConfigured } from "./configured.ts";
+import { restoreInOrder } from "./restoreInOrder.ts";
 import { rightsOf } from "./rights.ts";
 import { takeSettings } from "./settings.ts";
 import { asSuperuser, type Target } from "./target.ts";
@@ -70,7 +71,8 @@ export async function restoreRows(tools: Toolbox, target: Target, source: Source
     grep -Ev '${policies}' /tmp/list > /tmp/first; grep -E '${policies}' /tmp/list > /tmp/last
     ${restore} -d service=target --section=pre-data -L /tmp/first "$2" &&
     ${quietly} /tmp/mappings &&
-    ${restore} -d service=target --section=data --section=post-data -j ${work.jobs} -L /tmp/first "$2" && ${restore} -d service=target -L /tmp/last "$2"`;
+    ${restoreInOrder(`${restore} -d service=target --section=data --section=post-data "$2"`, "/tmp/first", work.jobs)} &&
+    ${restore} -d service=target -L /tmp/last "$2"`;
   await watching(measure, work.update, () => tools.run(script, owner, "/tmp/dump")).catch((error) => {
     if (!(error instanceof UserError)) throw error;
     const advice = refusedRows.find(([said]) => said.test(error.message))?.[1] ?? adviseViews(error.message)[0];

@@ -1,5 +1,6 @@
 import pg from "pg";
 import { formatBytes } from "../core/units.ts";
+import { restoreInOrder } from "../importing/restoreInOrder.ts";
 import { jobsOn, shared, type Toolbox, watching } from "../importing/toolbox.ts";
 import { upgrader } from "../nodes/render/patroni.ts";
 import { type Both, carryTables, configured } from "./unsent.ts";
@@ -36,10 +37,9 @@ pg_restore --list --section=pre-data dump | sed -E "/$entry (DEFAULT )?ACL /d" >
 sed -En "/^[0-9]+; 0 [0-9]+ TABLE DATA /p" all > rows
 cat first rows | awk 'NR == FNR { done[$1]; next } !($1 in done)' - all > last
 ${restoring} -L first --role=postgres -d "service=target${asUpgrader}" --transaction-size=200`;
-const rest = `set -e; cd ${shared}
-${restoring} -L rows -d service=target --jobs="$1"
-${restoring} -L last --role=postgres -d "service=target${asUpgrader}" --jobs="$1"
-rm -r dump`;
+const rest = (jobs: number) => `set -e; cd ${shared}
+${restoring} -L rows -d service=target --jobs=${jobs}
+${restoreInOrder(`${restoring} --role=postgres -d "service=target${asUpgrader}"`, "last", jobs)} && rm -r dump`;
 
 /** Makes the database that was dumped, with its locale, and all in it with its owner and rights. */
 export async function restore(both: Both, tools: Toolbox, update: Update): Promise<void> {
@@ -53,7 +53,7 @@ export async function restore(both: Both, tools: Toolbox, update: Update): Promi
   await tools.run(first);
   await giveExtensions(both);
   await carryTables(both, tools, configured);
-  await watching(measure, update, () => tools.run(rest, `${jobs}`));
+  await watching(measure, update, () => tools.run(rest(jobs)));
 }
 
 /** A dump does not say whose they are, and no statement changes that. But who has made one updates it, or drops it. */
