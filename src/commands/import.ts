@@ -2,11 +2,11 @@ import { run } from "../core/command.ts";
 import { UserError } from "../core/userError.ts";
 import { count } from "../drill/report.ts";
 import { NewerSource, readSource } from "../importing/checks.ts";
-import type { Comparison } from "../importing/compareAll.ts";
+import { type Comparison, counted } from "../importing/compareAll.ts";
 import { type Conninfo, isUrl, parseUrl, withPassword } from "../importing/conninfo.ts";
 import { describeDifferences } from "../importing/differences.ts";
 import { abandon, finish, type Moved } from "../importing/finish.ts";
-import { findFollowed, readNodesFiles } from "../importing/follow.ts";
+import { findFollowed, notFollowing, readNodesFiles } from "../importing/follow.ts";
 import { moveIn } from "../importing/moveIn.ts";
 import { provideNewerTools } from "../importing/newerTools.ts";
 import { reopenWith, shutOutWith } from "../importing/onSource.ts";
@@ -51,7 +51,7 @@ To import into a database of its own on ${plan.logical.publisher}, which is not 
   return await exclusively(target, () =>
     interruptibly(async (interrupted) => {
       const workWith = async (image: string) => {
-        // From this machine's own network, whatever its user reaches can be reached.
+        // The network `host` is the Engine's. On Linux, that reaches whatever the user reaches.
         await using tools = await Toolbox.open(stack, image, address ? "host" : plan.network, target.container.engine);
         const progress = endingWith(interrupted, tools);
         const jobs = await jobsOn(target.container.engine);
@@ -115,7 +115,7 @@ async function copy(
   const next = options.follow
     ? `${target.database} follows ${source.name}. When your application can move: ${commandLine(options, "--finish")}
 Before that, stop clients that say \`begin read write\`, as Go's lib/pq does: they could go on writing to the source.`
-    : `${source.name} has everything as before.`;
+    : `The source, ${source.name}, was only read and is unchanged.`;
   return report(options, compared, others, next);
 }
 
@@ -134,13 +134,14 @@ async function compareOthers(tools: Toolbox, target: Target, progress: Progress)
 }
 
 async function end({ options, target, tools, progress, jobs }: Work): Promise<number> {
+  const option = options.abandon ? "--abandon" : "--finish";
+  if (target.isNew) throw await notFollowing(target, option);
   if (options.abandon) {
     process.stdout.write(`${(await abandon(tools, target)).join("\n")}\n`);
     return 0;
   }
   const followed = await findFollowed(target);
-  if (followed === undefined)
-    throw new UserError(`${target.database} of ${options.stack} follows nothing. Begin with --from … --follow`);
+  if (followed === undefined) throw await notFollowing(target, option);
   if (await isHalfDone(target))
     throw new UserError(
       `The copy in ${target.database} did not come to its end, so there is nothing to move to. Run --from … --follow again, which begins anew, or --abandon.`,
@@ -166,19 +167,22 @@ function report(
   next: string,
 ): number {
   const { tables, rows, largeObjects, differences, late = 0 } = result;
-  const objects = largeObjects > 0 ? ` and ${count(largeObjects)} large objects` : "";
-  const verdict = differences.length > 0 ? `${differences.length} differ` : "all are equal";
+  const objects = largeObjects > 0 ? ` and ${counted(largeObjects, "large object")}` : "";
+  const verdict =
+    differences.length > 0
+      ? `${differences.length} ${differences.length === 1 ? "differs" : "differ"}`
+      : "all are equal";
   const lines = [
     ...differences.map(
-      ({ table, source, target }) => `${table} DIFFERS: ${count(source)} rows in the source, ${count(target)} here`,
+      ({ table, source, target }) => `${table} DIFFERS: ${counted(source, "row")} in the source, ${count(target)} here`,
     ),
     ...(late > 0
       ? [
           `${count(late)} changes came to the source after it was closed, by a session that insists on writing. They are NOT HERE.`,
         ]
       : []),
-    `${count(tables)} tables with ${count(rows)} rows${objects} were compared: ${verdict}.`,
-    ...(others.length > 0 ? ["Besides rows, this is not as it was:", ...others.map((each) => `- ${each}`)] : []),
+    `Compared ${counted(tables, "table")} with ${counted(rows, "row")}${objects}: ${verdict}.`,
+    ...(others.length > 0 ? ["Other differences from the source:", ...others.map((each) => `- ${each}`)] : []),
     next,
   ];
   process.stdout.write(`${json ? JSON.stringify({ ...result, others, next }, null, 2) : lines.join("\n")}\n`);

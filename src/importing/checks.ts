@@ -129,7 +129,8 @@ export function whyUnreachable(said: string): string {
     ? "Check its user and password. The password can also be given as PGPASSWORD."
     : /translate host name|refused|timeout|No route|unreachable/.test(reason)
       ? `The address has to lead there from the Docker host. Names of compose services are known only in their own network: use 127.0.0.1 and the published port, or the address of the container:
-  docker inspect -f '{{range .NetworkSettings.Networks}}{{.IPAddress}} {{end}}' CONTAINER`
+  docker inspect -f '{{range .NetworkSettings.Networks}}{{.IPAddress}} {{end}}' CONTAINER
+With Docker Desktop or Colima, 127.0.0.1 is their virtual machine: a server on this machine itself is at host.docker.internal. With rootless Docker, use this machine's address in its network.`
       : /startup parameter|command-line options/.test(reason)
         ? `That is a pool. ${noPool}`
         : "";
@@ -197,16 +198,22 @@ async function ensureSchema(client: Client, schema: string, owner: string): Prom
     await client.query(`create schema ${pg.escapeIdentifier(schema)} authorization ${pg.escapeIdentifier(owner)}`);
 }
 
-/** `refusal`: what PostgreSQL says, if the image has their files. */
-export function lacksExtensions({ plan, database }: Target, names: readonly string[], refusal?: string): UserError {
+/** The line of a stack file that declares these extensions in the target, besides those that it has. */
+export function declareExtensions({ plan, database }: Target, names: readonly string[]): string {
   const declared = plan.databases.find(({ name }) => name === database)?.extensions ?? [];
   const all = [...new Set([...declared, ...names])].join(", ");
+  return `postgres-cluster:databases: [{ name: ${database}, extensions: [${all}] }]`;
+}
+
+/** `refusal`: what PostgreSQL says, if the image has their files. */
+export function lacksExtensions(target: Target, names: readonly string[], refusal?: string): UserError {
+  const { plan } = target;
   const without = `
 Debian lacks those that a provider, such as Supabase, has made for itself. If your application does not use them, import a dump without them, made by pg_dump 17 or newer:
   pg_dump -Fc -f own.dump ${names.map((name) => `--exclude-extension=${quoted(name)}`).join(" ")} …`;
   return new UserError(`The source uses ${names.join(", ")}: ${refusal ?? `the image of ${plan.stack} lacks them`}. Nothing was copied.
 Declare them in ${stackConfigPath(plan.stack)}, run \`up\`, and import again:
-  postgres-cluster:databases: [{ name: ${database}, extensions: [${all}] }]${refusal ? "" : without}`);
+  ${declareExtensions(target, names)}${refusal ? "" : without}`);
 }
 
 /** Roles as the source has them, except that they can't log in. Returns those that were not there before. */

@@ -1,5 +1,6 @@
 import pg from "pg";
 import { UserError } from "../core/userError.ts";
+import { count } from "../drill/report.ts";
 import { type ConfiguredTable, configuredTables } from "./configured.ts";
 import { ownTables } from "./followable.ts";
 import { type Side, searchPath, setPath, type Toolbox } from "./toolbox.ts";
@@ -12,7 +13,13 @@ export interface Comparison {
   readonly differences: readonly ({ readonly table: string } & Readonly<Record<Side, number>>)[];
 }
 
-const tables = `select format('%I.%I', nspname, relname) as name, pg_table_size(c.oid) as size ${ownTables} order by 2 desc`;
+/** `1 table`, `2,000 rows`. */
+export const counted = (number: number, noun: string): string => `${count(number)} ${noun}${number === 1 ? "" : "s"}`;
+
+/** Columns go by their names: inherited ones may have another order in a copy. */
+const tables = `select format('%I.%I', nspname, relname) as name, pg_table_size(c.oid) as size,
+    array(select attname from pg_attribute where attrelid = c.oid and attnum > 0 and not attisdropped order by attname) as columns
+  ${ownTables} order by 2 desc`;
 
 /** In pieces of a megabyte, so that one of any size can be read. */
 export const largeObjects = `with recursive pieces as (
@@ -45,13 +52,15 @@ const batch = { size: 20e6, length: 200 };
 
 /** Everything that has rows, as the source says. */
 export async function listItems(tools: Toolbox): Promise<readonly Item[]> {
-  const found = await tools.rows<{ name: string; size: number }>("source", tables);
+  const found = await tools.rows<{ name: string; size: number; columns: string[] }>("source", tables);
   const configured = await tools.rows<ConfiguredTable>("source", `${configuredTables} and relkind <> 'S'`);
   const about = `select ${searchPath} as path, getdatabaseencoding() as encoding`;
   const { path, encoding } = await tools.row<{ path: string; encoding: string }>("source", about);
   const item = (name: string, size: number, rows: string) => ({ name, size, query: sumOf(rows, encoding), path });
   return [
-    ...found.map(({ name, size }) => item(name, size, `only ${name}`)),
+    ...found.map(({ name, size, columns }) =>
+      item(name, size, `(select ${columns.map(pg.escapeIdentifier).join(", ")} from only ${name})`),
+    ),
     ...configured.map(({ name, columns, condition }) =>
       item(name, 0, `(select ${columns.join(", ")} from only ${name} ${condition})`),
     ),

@@ -1,8 +1,12 @@
-import { psqlCommand } from "../core/command.ts";
+import { psqlCommand, run } from "../core/command.ts";
+import { stackConfigPath } from "../core/spec.ts";
+import { librariesOf } from "../databases/libraries.ts";
+import { declareExtensions } from "./checks.ts";
 import { numbered } from "./compareAll.ts";
+import { compareSettings } from "./compareSettings.ts";
+import { ownTables } from "./followable.ts";
 import { nameOf } from "./onSource.ts";
 import { formerOwner } from "./rights.ts";
-import { missingSettings } from "./settings.ts";
 import { asSuperuser, type Target } from "./target.ts";
 import type { Toolbox } from "./toolbox.ts";
 
@@ -68,13 +72,17 @@ interface Difference {
 /** How an expression is written depends on PostgreSQL's version; whether it can be made is seen when it is made. */
 const written =
   /^(?:VIEW|MATERIALIZED VIEW|RULE|FUNCTION|PROCEDURE|POLICY|TRIGGER|INDEX|CONSTRAINT|CHECK CONSTRAINT|TABLE|DOMAIN|COLLATION)$/;
+
+/** Pure. Each version has its own keywords: a column named json is quoted by PostgreSQL 17, and not by 15. */
+export const withoutKeywordQuotes = (sql: string): string => sql.replaceAll(/"([a-z_]+)"/g, "$1");
+
 const loosely = (text: string) =>
-  text
+  withoutKeywordQuotes(text)
     .replaceAll(/"?[\w$]+"?\./g, "")
     .replaceAll(/locale = '[^']*'/g, "")
     .replaceAll(/[\s()]/g, "");
 
-/** Compared elsewhere: see `missingSettings` and `createExtensions`. */
+/** Compared elsewhere: see `compareSettings` and `createExtensions`. */
 const isElsewhere = ({ type, name }: Thing) =>
   type === "DATABASE PROPERTIES" || type === "EXTENSION" || (type === "COMMENT" && name.startsWith("EXTENSION "));
 
@@ -164,14 +172,59 @@ export async function describeDifferences(tools: Toolbox, target: Target): Promi
   const names = { source: found, target: here, mighty: found.mighty, sameVersion: found.version === here.version };
   const { tablespaces } = found;
   const columns = (await tools.rows<{ name: string }>("source", numbered.query)).map(({ name }) => name);
+  const settings = await compareSettings(tools, target);
   return [
+    ...(await describeUnloaded(target)),
     ...(columns.length > 0 ? [`Here, ${numbered.why}: ${columns.join(", ")}.`] : []),
+    ...(await describeReordered(tools, target)),
     ...(tablespaces.length > 0
       ? [`Nothing is in a tablespace of its own, as some was there: ${tablespaces.join(", ")}.`]
       : []),
     ...sayPowers(source, names),
     ...sayDifferences(differencesOf(source, copy, names), target),
-    ...commandFor(target, "Settings of sessions that the import may not make", await missingSettings(tools, target)),
+    ...[...settings.statements].flatMap(([role, statements]) =>
+      commandFor(
+        target,
+        `Settings of ${role === null ? "the database" : `the source's role ${role}`} were not copied`,
+        statements,
+      ),
+    ),
+    ...settings.notes,
+  ];
+}
+
+const inheritedColumns = `select concat(nspname, '.', relname) as name,
+    (select string_agg(attname, ', ' order by attnum) from pg_attribute where attrelid = c.oid and attnum > 0 and not attisdropped) as columns
+  ${ownTables} and c.oid in (select inhrelid from pg_inherits) order by 1`;
+
+/** A restored table has its inherited columns first, and pg_dump describes it as before. */
+async function describeReordered(tools: Toolbox, target: Target): Promise<string[]> {
+  type Table = { name: string; columns: string };
+  const source = await tools.rows<Table>("source", inheritedColumns);
+  const { rows } = await asSuperuser(target, (client) => client.query<Table>(inheritedColumns));
+  const here = new Map(rows.map(({ name, columns }) => [name, columns]));
+  const names = source
+    .filter(({ name, columns }) => here.has(name) && here.get(name) !== columns)
+    .map(({ name }) => name);
+  if (names.length === 0) return [];
+  return [
+    `Inherited columns come first here, so \`select *\` and \`insert\` without column names see another order in: ${names.join(", ")}.`,
+  ];
+}
+
+/** Some extensions can be created without their library, and fail when they are used. */
+async function describeUnloaded(target: Target): Promise<string[]> {
+  const query = `select array(select extname::text from pg_extension) as extensions,
+    regexp_split_to_array(current_setting('shared_preload_libraries'), '[\\s,"]+') as loaded`;
+  const { rows } = await asSuperuser(target, (client) =>
+    client.query<Record<"extensions" | "loaded", string[]>>(query),
+  );
+  const { extensions, loaded } = rows[0]!;
+  const needed = Object.keys(librariesOf([{ name: target.database, extensions, remove: false }]));
+  const names = needed.filter((name) => !loaded.includes(name));
+  if (names.length === 0) return [];
+  return [
+    `These extensions do not work until the server loads their libraries: ${names.join(", ")}. Declare them in ${stackConfigPath(target.plan.stack)}, and run \`up\`:\n  ${declareExtensions(target, names)}`,
   ];
 }
 
@@ -196,7 +249,7 @@ function sayDifferences(all: readonly Difference[], target: Target): string[] {
   const own = nameOf(target); // while it follows
   const differences = all.filter(({ type, name }) => type !== "DATABASE" && !(type === "PUBLICATION" && name === own));
   const acting = differences.filter(({ type }) => /^(?:EVENT TRIGGER|PUBLICATION|SUBSCRIPTION)$/.test(type));
-  const others = differences.filter(({ type }) => !actsByItself.test(type));
+  const others = differences.filter(({ type, name }) => !actsByItself.test(type === "COMMENT" ? name : type));
   const statements = others.flatMap(({ statement, isThere }) => (statement && !isThere ? [statement] : []));
   const rest = others.filter(({ statement, isThere }) => isThere || !statement);
   const list = (things: readonly Difference[]) =>
@@ -206,13 +259,17 @@ function sayDifferences(all: readonly Difference[], target: Target): string[] {
     ...(acting.length > 0 ? [`Not made, since they would act on their own: ${list(acting)}.`] : []),
     ...(missing.length > 0 ? [`Not here: ${list(missing)}.`] : []),
     ...(changed.length > 0 ? [`Here in another way: ${list(changed)}.`] : []),
-    ...commandFor(target, "What only a superuser can make", statements),
+    ...commandFor(target, "Statements that the import may not run were left out", statements),
   ];
 }
 
-function commandFor({ container, database }: Target, what: string, statements: readonly string[]): string[] {
+/** The command also works while the target follows, and is read-only for others. */
+function commandFor({ plan, container, database }: Target, what: string, statements: readonly string[]): string[] {
   if (statements.length === 0) return [];
+  const all = ["set default_transaction_read_only = off", ...statements];
+  const shutsOut = statements.some((each) => /^REVOKE .* ON DATABASE .* FROM PUBLIC;$/.test(each));
+  const then = `\n  Then let the cluster's own and the declared roles connect again: ${run("up")} --stack ${plan.stack}`;
   return [
-    `${what} is not here. To have it as in the source:\n  ${psqlCommand(container.commands.psql, database, statements)}`,
+    `${what}. To have it as on the source:\n  ${psqlCommand(container.commands.psql, database, all)}${shutsOut ? then : ""}`,
   ];
 }

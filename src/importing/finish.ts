@@ -5,6 +5,8 @@ import { explain } from "../place/explain.ts";
 import { until } from "../place/until.ts";
 import { duration } from "../toolchain/run.ts";
 import { type Comparison, compare, largeObjects, listItems, sumUp } from "./compareAll.ts";
+import { withoutKeywordQuotes } from "./differences.ts";
+import { removeEquality } from "./equality.ts";
 import {
   calm,
   catchUp,
@@ -13,6 +15,7 @@ import {
   forgetSource,
   hurry,
   lateChanges,
+  notFollowing,
   pause,
   readNodesFiles,
   stopFollowing,
@@ -51,6 +54,7 @@ export async function finish(work: Work, followed: Followed): Promise<Moved> {
     : { snapshot: await exportSnapshot(holder) };
   if (followed.enabled) progress.note(`Your application can write to ${target.plan.stack} now.`);
   else progress.note("An earlier run has moved the writes. What was written since then shows as a difference.");
+  await asSuperuser(target, removeEquality);
   using closed = await tools.session("source");
   const items = await listItems(tools);
   const snapshot = await exportSnapshot(closed);
@@ -137,16 +141,16 @@ async function switchOver(
   }
 }
 
-/** Each table with its columns, by their names and types. */
+/** Each table with its columns, by their names and types. Inherited ones may have another order in a copy. */
 const columnsOfTables = `select format('%I.%I', nspname, relname) as name,
-  (select string_agg(quote_ident(attname) || ' ' || format_type(atttypid, atttypmod), ', ' order by attnum)
+  (select string_agg(quote_ident(attname) || ' ' || format_type(atttypid, atttypmod), ', ' order by attname)
      from pg_attribute where attrelid = c.oid and attnum > 0 and not attisdropped) as columns ${ownTables}`;
 
 /** PostgreSQL does not replicate schema changes. Throws a UserError that names the tables with one since the copy. */
 async function refuseChangedSchema(tools: Toolbox, { container, database }: Target): Promise<void> {
   const read = async (side: Side) => {
-    const rows = await tools.rows<{ name: string; columns: string }>(side, columnsOfTables);
-    return new Map(rows.map(({ name, columns }) => [name, columns]));
+    const rows = await tools.rows<{ name: string; columns: string | null }>(side, columnsOfTables);
+    return new Map(rows.map(({ name, columns }) => [withoutKeywordQuotes(name), withoutKeywordQuotes(columns ?? "")]));
   };
   const [source, target] = await Promise.all([read("source"), read("target")]);
   const faults = changesOf(source, target);
@@ -176,7 +180,7 @@ async function refuseChangedObjects(source: Asker, target: Asker): Promise<void>
   const [there, here] = await askBoth("select count(*) from pg_largeobject_metadata");
   if (there === here && new Set(await askBoth(largeObjects)).size === 1) return;
   throw new UserError(`Large objects of the source were made, changed or removed since the copy, and PostgreSQL does not replicate that: it has ${there}, and ${here} are here. The writes have not moved, and the source is open.
-If your application uses them: --abandon, stop it, and copy with --from … and without --follow.${
+If your application uses them: run this with --abandon, stop the application, and import again without --follow. That import prints the command that empties this copy first.${
     here === "0"
       ? "\nIf nobody needs them, remove them there, and run this again: select lo_unlink(oid) from pg_largeobject_metadata;"
       : ""
@@ -200,8 +204,7 @@ export function changesOf(source: ReadonlyMap<string, string>, target: ReadonlyM
  */
 export async function abandon(tools: Toolbox, target: Target): Promise<readonly string[]> {
   const [followed, halfDone] = [await findFollowed(target), await isHalfDone(target)];
-  if (!followed && !halfDone)
-    throw new UserError(`${target.database} of ${target.plan.stack} follows nothing. Begin with --from … --follow`);
+  if (!followed && !halfDone) throw await notFollowing(target, "--abandon");
   const said = followed ? await leaveSource(tools, target, followed, halfDone) : [];
   if (!followed) await stopRelay(target);
   if (halfDone) await removeRemains(target);

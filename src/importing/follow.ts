@@ -1,8 +1,9 @@
-import { createServer } from "node:net";
 import pg from "pg";
 import { isSpread } from "../core/addresses.ts";
+import { quoted, run } from "../core/command.ts";
 import { labels } from "../core/labels.ts";
 import type { ClusterPlan } from "../core/plan.ts";
+import { formatBytes } from "../core/units.ts";
 import { UserError } from "../core/userError.ts";
 import { lastError } from "../follow/conflicts.ts";
 import { awaitPosition, dropSubscription } from "../follow/subscription.ts";
@@ -11,6 +12,7 @@ import { engineAt } from "../place/engineAt.ts";
 import { unrecorded } from "../place/sql.ts";
 import { until } from "../place/until.ts";
 import { type Conninfo, parseConninfo, renderConninfo } from "./conninfo.ts";
+import { provideEquality, removeEquality } from "./equality.ts";
 import { copyOf, nameOf, removeFromSource, reopen } from "./onSource.ts";
 import type { OpenSource } from "./openSource.ts";
 import { asSuperuser, importer, type Target } from "./target.ts";
@@ -25,16 +27,17 @@ const relayOf = ({ plan, database }: { readonly plan: Pick<ClusterPlan, "stack">
 /**
  * What this machine reaches, the cluster's containers may not: a server that listens on 127.0.0.1 alone. So a container in this
  * machine's network passes their connections on. It lives until `stopRelay`. Returns how nodes reach the source through it, by the
- * source's own name, which TLS verifies. Those of several hosts reach it themselves, from whichever one leads.
+ * source's own name, which TLS verifies. Those of several hosts reach it themselves, from whichever one leads. `tools` have
+ * to be in the network `host`.
  */
-export async function startRelay(target: Target, source: Conninfo): Promise<Conninfo> {
+export async function startRelay(tools: Toolbox, target: Target, source: Conninfo): Promise<Conninfo> {
   const { plan, image } = target;
   if (isSpread(plan)) return source;
   const engine = engineAt();
   await stopRelay(target);
   const { IPAM } = await engine.getNetwork(plan.network).inspect();
   const { Gateway: gateway = "", Subnet: subnet = "" } = IPAM?.Config?.find(({ Gateway }) => Gateway) ?? {};
-  const port = await freePort(gateway);
+  const port = await freePort(tools, gateway);
   const host = source.hostaddr ?? source.host!;
   const handle = await engine.createContainer({
     name: relayOf(target),
@@ -84,17 +87,28 @@ async function requireReach({ container, plan }: Target, gateway: string, port: 
   ufw allow proto tcp from ${subnet} to ${gateway} port ${port}`);
 }
 
-async function freePort(address: string): Promise<number> {
-  for (let port = firstPort; ; port++) {
-    const free = await new Promise<boolean>((resolve, reject) => {
-      const server = createServer();
-      server.on("error", (error: NodeJS.ErrnoException) =>
-        error.code === "EADDRINUSE" ? resolve(false) : reject(error),
-      );
-      server.listen(port, address, () => server.close(() => resolve(true)));
-    });
-    if (free) return port;
-  }
+const findPort = `import errno, socket, sys
+for port in range(int(sys.argv[2]), 65536):
+    with socket.socket() as probe:
+        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        try:
+            probe.bind((sys.argv[1], port))
+        except OSError as error:
+            if error.errno == errno.EADDRINUSE:
+                continue
+            sys.exit(error.strerror)
+    print(port)
+    break`;
+
+/** Asked where the relay will listen: with Docker Desktop, Colima or rootless Docker, that is not this process's network. */
+async function freePort(tools: Toolbox, address: string): Promise<number> {
+  const said = await tools.run('python3 -c "$@"', findPort, address, `${firstPort}`).catch((error) => {
+    if (!(error instanceof UserError)) throw error;
+    throw new UserError(
+      `--follow needs a relay on ${address}, the gateway of the cluster's network, and this Docker Engine lets no container listen there: ${error.message}\nStop your application, and import without --follow.`,
+    );
+  });
+  return Number(said);
 }
 
 /** The subscription's name in the target; each database has its own. */
@@ -135,6 +149,7 @@ export async function noteSource(target: Target, { name: address, files }: OpenS
 export async function subscribe(tools: Toolbox, target: Target): Promise<void> {
   const name = nameOf(target);
   await asSuperuser(target, async (client) => {
+    await provideEquality(client);
     await client.query(`alter subscription ${subscription} set (slot_name = ${name})`);
     await client.query(`alter subscription ${subscription} enable`);
     await client.query(`alter subscription ${subscription} refresh publication with (copy_data = false)`);
@@ -163,6 +178,18 @@ export async function findFollowed(target: Target): Promise<Followed | undefined
   return { address, enabled, ...(hurried && { hurried }), source: parseConninfo(conninfo) };
 }
 
+/** For `--finish` or `--abandon`, where the target follows nothing: names the databases of the cluster that do. */
+export async function notFollowing(target: Target, option: string): Promise<UserError> {
+  const { plan, database } = target;
+  const query = `select datname from pg_subscription join pg_database d on d.oid = subdbid where subname = '${subscription}' order by 1`;
+  const { rows } = await asSuperuser(target, (client) => client.query<{ datname: string }>(query), "postgres");
+  const others = rows.map(
+    ({ datname }) => `\n  ${run("import")} --stack ${plan.stack} --into ${quoted(datname)} ${option}`,
+  );
+  const advice = others.length > 0 ? `For a database that does:${others.join("")}` : "Begin with --from … --follow";
+  return new UserError(`Database ${database} of ${plan.stack} does not follow a source. ${advice}`);
+}
+
 /** Of the nodes' files that an address names. */
 export async function readNodesFiles(target: Target, source: Conninfo): Promise<Record<string, string>> {
   const named = Object.entries(source).filter(([, value]) => value.startsWith(`${filesFolder}/import.`));
@@ -179,7 +206,7 @@ export const catchUp = (target: Target, session: Asker, update: (detail: string)
       (await lastError(target.container)) ||
       "There was no error. A large transaction shows only once all of it has arrived: run this again.",
     30_000,
-    (bytes) => update(`${Math.ceil(bytes / 1e6)} MB to go`),
+    (bytes) => update(`${formatBytes(bytes)} of WAL still to apply`),
   );
 
 /**
@@ -224,6 +251,7 @@ export async function stopFollowing(tools: Toolbox, target: Target): Promise<voi
 /** What the target has of it: nothing is done on the source. */
 export async function forgetSource(target: Target): Promise<void> {
   const followed = await findFollowed(target);
+  await asSuperuser(target, removeEquality);
   if (followed) await asSuperuser(target, (client) => dropSubscription(client, subscription));
   await stopRelay(target);
   if (Object.values(followed?.source ?? {}).some((value) => value.startsWith(`${filesFolder}/import.`)))

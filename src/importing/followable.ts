@@ -2,18 +2,12 @@ import pg from "pg";
 import { UserError } from "../core/userError.ts";
 import type { Toolbox } from "./toolbox.ts";
 
-/** A table of which the source would refuse updates once it is published, or whose changed rows the target could not find. */
+/** A table of which the source would refuse updates once it is published. */
 export interface Unidentified {
   /** As SQL. */
   readonly table: string;
-  /** It may be there and not do: one that is checked only at the end of a transaction identifies no row. */
-  readonly hasKey: boolean;
-  /** An index that can take its place, as SQL. */
+  /** An index that can take the place of a primary key, as SQL. */
   readonly unique: string | null;
-  /** Columns that can't be compared, with their types; empty if all can be. */
-  readonly incomparable: string;
-  /** As SQL: a name for an index of a new column. */
-  readonly index: string;
 }
 
 /** Every table with rows of its own, except what belongs to an extension. */
@@ -39,7 +33,7 @@ const uniqueIndex = `(select quote_ident(relname) from pg_index i join pg_class 
 const lockPatience = 500;
 
 /**
- * Publishes all tables, unless updates of some would be refused from then on, or could not be followed: then nothing is changed, and
+ * Publishes all tables, unless updates of some would be refused from then on: then nothing is changed, and
  * those are returned. Undefined if a table is locked at the moment. `stays`: otherwise it is only tried.
  */
 export async function publish(
@@ -74,8 +68,6 @@ declare
   updates text[];
   deletes text[];
   refused bool[];
-  type record;
-  incomparable_types oid[] := '{}';
   path text := coalesce((select substr(setting, length('search_path=') + 1) from pg_db_role_setting, unnest(setconfig) setting
       where starts_with(setting, 'search_path=') and setrole in (0, (select oid from pg_roles where rolname = current_user))
         and setdatabase in (0, (select oid from pg_database where datname = current_database()))
@@ -102,23 +94,9 @@ begin
     begin execute deletes[i]; exception when object_not_in_prerequisite_state then refused[i] := true; when others then null; end;
   end loop;
   perform set_config('search_path', '', true);
-  for type in
-    select distinct atttypid as id, format_type(case typcategory when 'A' then typelem else t.oid end, null) as compared
-      from unnest(names, refused) each(name, refused) join pg_class c on c.oid = each.name::regclass
-      join pg_attribute on attrelid = c.oid and attnum > 0 and not attisdropped and attgenerated = '' join pg_type t on t.oid = atttypid
-     where refused or relreplident = 'f'
-  loop
-    -- The target compares rows with the operators that this function uses as well.
-    begin execute format('select array_position(array[null::%s], null::%1$s)', type.compared);
-    exception when undefined_function then incomparable_types := array_append(incomparable_types, type.id); end;
-  end loop;
   perform set_config('import.said', (select coalesce(json_agg(found), '[]')::text from (
-    select name as "table", indisprimary is not null as "hasKey", ${uniqueIndex} as "unique", incomparable, format('%I', left(relname, 50) || '_row_id') as index
-      from unnest(names, refused) each(name, refused) join pg_class c on c.oid = each.name::regclass
-      left join pg_index key on indrelid = c.oid and indisprimary
-     cross join lateral (select coalesce(string_agg(format('%I (%s)', attname, format_type(atttypid, null)), ', ' order by attnum), '') as incomparable
-        from pg_attribute where attrelid = c.oid and attnum > 0 and not attisdropped and attgenerated = '' and atttypid = any(incomparable_types)) i
-     where refused or relreplident = 'f' and not coalesce(indimmediate, false) and incomparable <> '') found), true);
+    select name as "table", ${uniqueIndex} as "unique"
+      from unnest(names, refused) each(name, refused) join pg_class c on c.oid = each.name::regclass where refused) found), true);
 end $publish$`;
 
 interface Facts {
@@ -229,30 +207,11 @@ ${found.triggers.map(({ remedy }) => `    ${remedy};`).join("\n")}`,
   return faults.filter((fault) => fault !== false);
 }
 
-/** Pure. How rows of these tables can be told apart. Sent as a whole, they are found by comparing each column. */
+/** Pure. How rows of these tables can be told apart. Sent as a whole, they are found by comparing each column: see `provideEquality`. */
 export function identify(tables: readonly Unidentified[]): string[] {
-  const isEasy = ({ unique, incomparable }: Unidentified) => unique !== null || incomparable === "";
-  const [easy, others] = [tables.filter(isEasy), tables.filter((each) => !isEasy(each))];
-  const what = others.map(({ table, incomparable }) => `${table} has ${incomparable}`).join("; ");
+  if (tables.length === 0) return [];
   return [
-    ...(easy.length > 0
-      ? [
-          `The source would refuse updates and deletes in tables without a primary key that identifies a row at any moment. Add one, or use what is there:
-${easy.map(({ table, unique }) => `    alter table ${table} replica identity ${unique ? `using index ${unique}` : "full"};`).join("\n")}`,
-        ]
-      : []),
-    ...(others.length > 0
-      ? [
-          `Updates and deletes can't be followed in tables without such a key that have columns which PostgreSQL can't compare: ${what}. Add a primary key; or, if no column can be one, a new column. That writes the table anew, and nobody can use it meanwhile:
-${others.map(addColumn).join("\n")}`,
-        ]
-      : []),
+    `The source would refuse updates and deletes in tables without a primary key that identifies a row at any moment. Add one, or use what is there:
+${tables.map(({ table, unique }) => `    alter table ${table} replica identity ${unique ? `using index ${unique}` : "full"};`).join("\n")}`,
   ];
-}
-
-function addColumn({ table, hasKey, index }: Unidentified): string {
-  const add = `    alter table ${table} add column row_id bigint generated always as identity constraint ${index}`;
-  return hasKey
-    ? `${add} unique;\n    alter table ${table} replica identity using index ${index};`
-    : `${add} primary key;`;
 }

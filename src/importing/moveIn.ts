@@ -104,7 +104,7 @@ export async function moveIn(move: Move): Promise<Comparison> {
 async function copy(move: Move, source: Source, address: Conninfo): Promise<Comparison> {
   const { tools, target, follow, jobs, progress } = move;
   const name = nameOf(target);
-  const reach = follow ? await startRelay(target, address) : undefined;
+  const reach = follow ? await startRelay(tools, target, address) : undefined;
   await progress.step("Trying whether everything can be made", () => tryOut(move, source));
   if (reach) {
     await noteSource(target, move.source, reach);

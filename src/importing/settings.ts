@@ -6,30 +6,47 @@ import type { Toolbox } from "./toolbox.ts";
 
 /** How sessions begin: `alter database … set`, `alter role … set`. */
 interface Setting {
-  /** As in the source; null if it is for everybody. */
+  /** In the target; null if it is for everybody. */
   readonly role: string | null;
-  readonly isOwner: boolean;
   readonly name: string;
   readonly value: string;
 }
 
 /**
- * What holds in this database, the more general before what overrides it. A closed source is set to be read-only, and `role` would
- * change who sets the next one.
+ * The roles of the source as which its application may log in, the likelier one with the higher `rank`: the tables' owner, and the
+ * address's user, if that has the owner's place while the tables belong to a superuser or a group.
  */
-const stored = `select rolname as role, coalesce(setrole = ${formerOwner}, false) as "isOwner", split_part(config, '=', 1) as name,
-    substr(config, strpos(config, '=') + 1) as value
-  from pg_db_role_setting left join pg_roles r on r.oid = setrole cross join unnest(setconfig) config
+const applicationRoles = `select oid, rolname, 1 as rank from pg_roles where oid = ${formerOwner}
+  union all select me.oid, me.rolname, 2 from pg_roles me, pg_roles tables, pg_database d
+    where me.rolname = session_user and tables.oid = ${formerOwner} and datname = current_database()
+      and (tables.rolsuper or not tables.rolcanlogin) and (me.oid = datdba or pg_has_role(me.oid, tables.oid, 'member'))`;
+
+/**
+ * What holds in this database, the more general before what overrides it. `owner`, as SQL, gets the application's settings. A source
+ * may have been closed to its application for the move, so only other roles stay read-only. `role` would change who sets the next one.
+ */
+const stored = (
+  owner: string,
+) => `select role, split_part(config, '=', 1) as name, substr(config, strpos(config, '=') + 1) as value
+  from (select 0::oid as oid, null::name as role, 0 as rank
+      union all select oid, rolname, 0 from pg_roles where ${isUsersRole} and oid <> ${formerOwner}
+      union all select oid, ${owner}, rank from (${applicationRoles}) application) roles
+    join pg_db_role_setting on setrole = roles.oid cross join unnest(setconfig) config
   where setdatabase in (0, (select oid from pg_database where datname = current_database()))
-    and split_part(config, '=', 1) not in ('default_transaction_read_only', 'role', 'session_authorization')
-    and (setrole in (0, ${formerOwner}) or ${isUsersRole})
-  order by setdatabase <> 0, config`;
+    and split_part(config, '=', 1) not in ('role', 'session_authorization')
+    and (role <> ${owner} or not starts_with(config, 'default_transaction_read_only='))
+  order by rank, setdatabase <> 0, config`;
+
+/** What `"$user"` in the application's search_path stands for. */
+const ownSchema = `select quote_ident(rolname) from (${applicationRoles}) application join pg_namespace on nspname = rolname order by rank desc limit 1`;
+
+export const defaultPath = '"$user", public';
 
 /**
  * What its server's own file says of what queries return: the time zone, the language of text search. A dump is served by one that
  * knows nothing of that: see `serveDump`.
  */
-const configured = `select null as role, false as "isOwner", name, setting as value from pg_settings
+const configured = `select null as role, name, setting as value from pg_settings
   where current_user <> '${importer}' and context = 'user' and source in ('configuration file', 'command line', 'environment variable')
     and (category like 'Client Connection Defaults / %' or category like 'Version and Platform Compatibility / %')
     and name not in ('default_transaction_read_only', 'client_encoding')`;
@@ -45,16 +62,22 @@ async function wantedSettings(tools: Toolbox, target: Target): Promise<readonly 
   const differing = server.filter(({ name, value }) =>
     defaults.every((each) => each.name !== name || each.value !== value),
   );
-  const all = [...differing, ...(await tools.rows<Setting>("source", stored))];
+  const { owner } = target;
+  const all = [...differing, ...(await tools.rows<Setting>("source", stored(pg.escapeLiteral(owner))))];
+  const pathOf = (role: string | null) => all.findLast((each) => each.role === role && each.name === "search_path");
+  const path = (pathOf(owner) ?? pathOf(null))?.value ?? defaultPath;
+  const schema = await tools.text("source", ownSchema);
+  if (schema && path.includes('"$user"'))
+    all.push({ role: owner, name: "search_path", value: path.replace('"$user"', () => schema) });
   return [...new Map(all.map((each) => [`${each.role} ${each.name.toLowerCase()}`, each])).values()];
 }
 
-const whose = ({ database, owner }: Target, { role, isOwner }: Setting): string => {
+/** The beginning of a statement that sets a parameter in a database, for one role or, with null, for all. */
+export function alterSetting(database: string, role: string | null, name: string): string {
   const place = `database ${pg.escapeIdentifier(database)}`;
-  return role === null ? place : `role ${pg.escapeIdentifier(isOwner ? owner : role)} in ${place}`;
-};
-
-const parameter = (name: string) => name.split(".").map(pg.escapeIdentifier).join(".");
+  const whose = role === null ? place : `role ${pg.escapeIdentifier(role)} in ${place}`;
+  return `alter ${whose} set ${name.split(".").map(pg.escapeIdentifier).join(".")}`;
+}
 
 /** Has sessions of the target begin as those of the source, as far as any role may set that for itself. The database's comment is kept. */
 export async function takeSettings(tools: Toolbox, target: Target): Promise<void> {
@@ -66,15 +89,14 @@ export async function takeSettings(tools: Toolbox, target: Target): Promise<void
   await asSuperuser(target, async (client) => {
     const { rows } = await client.query("select name from pg_settings where context <> 'user'");
     const restricted = new Set(rows.map(({ name }) => name));
-    for (const setting of wanted.filter(({ name }) => !restricted.has(name))) {
-      const { name, value } = setting;
+    for (const { role, name, value } of wanted.filter(({ name }) => !restricted.has(name))) {
       await client.query("begin");
       try {
         await client.query("select set_config($1, $2, true)", [name, value]);
-        await client.query(`alter ${whose(target, setting)} set ${parameter(name)} from current`);
+        await client.query(`${alterSetting(target.database, role, name)} from current`);
         await client.query("commit");
       } catch {
-        // `missingSettings` names it.
+        // `compareSettings` names it.
         await client.query("rollback");
       }
     }
@@ -82,28 +104,6 @@ export async function takeSettings(tools: Toolbox, target: Target): Promise<void
       await client.query(`comment on database ${pg.escapeIdentifier(target.database)} is ${pg.escapeLiteral(comment)}`);
   });
 }
-
-/** Statements for what the target does not have, as it was in the source. */
-export async function missingSettings(tools: Toolbox, target: Target): Promise<string[]> {
-  const wanted = await wantedSettings(tools, target);
-  const found = await asSuperuser(target, async (client) => {
-    const { rows } = await client.query<{ role: string | null; config: string }>(
-      `select rolname as role, config from pg_db_role_setting left join pg_roles r on r.oid = setrole cross join unnest(setconfig) config
-        where setdatabase = (select oid from pg_database where datname = current_database())`,
-    );
-    return rows.map(({ role, config }) => `${role} ${config}`.toLowerCase());
-  });
-  return wanted
-    .filter(({ role, isOwner, name, value }) => {
-      const text = `${isOwner && role !== null ? target.owner : role} ${name}=${value}`;
-      return !found.includes(text.toLowerCase());
-    })
-    .map((setting) => `alter ${whose(target, setting)} set ${parameter(setting.name)} = ${valueInSql(setting)}`);
-}
-
-/** PostgreSQL keeps lists as they are written in SQL. */
-const valueInSql = ({ name, value }: Setting): string =>
-  /^(search_path|temp_tablespaces|.*_preload_libraries)$/.test(name) ? value || "''" : pg.escapeLiteral(value);
 
 /** PostgreSQL's versions have the locale in different columns. */
 const query = `select coalesce(to_jsonb(d)->>'datlocale', to_jsonb(d)->>'daticulocale', datcollate) as locale from pg_database d`;

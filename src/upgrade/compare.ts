@@ -1,6 +1,7 @@
 import { hash } from "node:crypto";
 import { type Item, type Sums, sumUp } from "../importing/compareAll.ts";
 import { thingsIn } from "../importing/differences.ts";
+import { equalitySchema } from "../importing/equality.ts";
 import { exportSnapshot, jobsOn, searchPath, type Toolbox } from "../importing/toolbox.ts";
 import { schema } from "./publish.ts";
 import type { Link, Server } from "./sides.ts";
@@ -19,6 +20,7 @@ export async function describe({ container }: Server, database: string, snapshot
     "--no-subscriptions",
     "--encoding=UTF8",
     `--exclude-schema=${schema}`,
+    `--exclude-schema=${equalitySchema}`,
   ];
   const moment = snapshot ? [`--snapshot=${snapshot}`] : [];
   return linesOf(await container.run(["env", `PGDATABASE=${database}`, "pg_dump", ...options, ...moment]));

@@ -1,7 +1,6 @@
 import pg from "pg";
 import { UserError } from "../core/userError.ts";
-import { count } from "../drill/report.ts";
-import { sumUp } from "../importing/compareAll.ts";
+import { counted, sumUp } from "../importing/compareAll.ts";
 import { createSlotWithSnapshot } from "../importing/onSource.ts";
 import { exportSnapshot, jobsOn, type Toolbox } from "../importing/toolbox.ts";
 import type { Progress } from "../toolchain/run.ts";
@@ -125,7 +124,7 @@ async function copy(link: Link, tools: Toolbox, progress: Progress): Promise<voi
     await subscribe(link);
     const rows = [...sums.values()].reduce((all, { rows }) => all + rows, 0);
     progress.note(
-      `${name} follows: ${count(tables.length)} tables with ${count(rows)} rows were compared, and all are equal.`,
+      `${name} follows: compared ${counted(tables.length, "table")} with ${counted(rows, "row")}, and all are equal.`,
     );
   } catch (error) {
     // Its slot would keep WAL for nobody.

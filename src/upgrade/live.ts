@@ -4,6 +4,7 @@ import type { ClusterPlan, ScopePlan } from "../core/plan.ts";
 import { otherVersionOf, versionOf } from "../core/postgres/versions.ts";
 import { formatBytes } from "../core/units.ts";
 import { UserError } from "../core/userError.ts";
+import { lastError } from "../follow/conflicts.ts";
 import { dropSlot } from "../follow/subscription.ts";
 import { type Evidence, noAnswer, writableNodes } from "../health/evidence.ts";
 import { type Finding, fail, pass } from "../health/finding.ts";
@@ -30,9 +31,13 @@ export const upgrade: Live = {
       .filter(({ follows }) => follows)
       .map((scope) => {
         const unknown = (why: string) => [
-          pass("upgrade", `not known whether they follow: ${why}`, scope.nodes.join(", ")),
+          pass(
+            "upgrade",
+            `could not check whether these nodes follow the other version: ${why}`,
+            scope.nodes.join(", "),
+          ),
         ];
-        const late = new Promise<Finding[]>((end) => setTimeout(end, 10_000, unknown("no answer in time")).unref());
+        const late = new Promise<Finding[]>((end) => setTimeout(end, 10_000, unknown("no answer within 10 s")).unref());
         return Promise.race([lookAt(plan, scope, servers).catch((error) => unknown(noAnswer(error).noAnswer)), late]);
       });
     return { upgrade: (await Promise.all(found)).flat() };
@@ -68,12 +73,13 @@ async function lookAt(plan: ClusterPlan, scope: ScopePlan, servers: Evidence["se
   const lag = `select (pg_current_wal_lsn() - write_lsn)::float8 from pg_replication_slots join pg_stat_replication on pid = active_pid where slot_name = $1`;
   const judge = async (database: string): Promise<Finding> => {
     const [behind] = await from.values<number | null>(lag, "postgres", [slotFor(database)]);
-    const first = `select format('at %s, this did not arrive: %s', at::timestamptz(0), what) from ${schema}.failures order by at limit 1`;
+    const first = `select format('At %s, this did not arrive: %s', at::timestamptz(0), what) from ${schema}.failures order by at limit 1`;
     const [failure] = (await isSubscribed(to, database)) ? await to.values(first, database) : [];
     const isRead = typeof behind === "number";
     const state = `${database} ${isRead ? "follows" : "does not follow"} with PostgreSQL ${version}`;
     if (isRead && !failure) return pass("upgrade", `${state}, ${formatBytes(Math.max(behind, 0))} behind`, follows);
-    return { ...pass("upgrade", [state, failure ?? []].flat().join("; "), follows), remedy };
+    const error = isRead ? "" : await lastError(to.container);
+    return { ...pass("upgrade", [state, failure, error].filter(Boolean).join(". "), follows), remedy };
   };
   const found: Finding[] = [];
   for (const database of await from.databases()) found.push(await judge(database));

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { UserError } from "../core/userError.ts";
 import { createSlot, dropSlot } from "../follow/subscription.ts";
+import { provideEquality } from "../importing/equality.ts";
 import type { Toolbox } from "../importing/toolbox.ts";
 import { until } from "../place/until.ts";
 import type { Progress } from "../toolchain/run.ts";
@@ -161,8 +162,10 @@ export async function settleFollowers(pairs: readonly Pair[]): Promise<void> {
     if (since && pair === pairs.at(-1)) await turnSubscribers(pairs, since);
     for (const database of await to.databases()) {
       if (since) await unsubscribe({ from: to, to: from, database });
-      if (await isSubscribed(to, database)) await to.rows(`select ${schema}.let_owners_write()`, database);
-      else if (since) await subscribe({ from, to, database }, since);
+      if (await isSubscribed(to, database)) {
+        await to.rows(`select ${schema}.let_owners_write()`, database);
+        await provideEquality(await to.client(database));
+      } else if (since) await subscribe({ from, to, database }, since);
       await dropJobs(to, database);
     }
     const slots = await to.values("select slot_name from pg_replication_slots where slot_type = 'logical'");

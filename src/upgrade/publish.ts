@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { lockPatience, patiently, type Session } from "../follow/waiting.ts";
+import { removeEquality } from "../importing/equality.ts";
 import { sharedFacts } from "./shared.ts";
 
 /** Of what an upgrade keeps in each database (changes.sql); its subscription is called so as well. */
@@ -27,6 +28,7 @@ export async function publish(session: Session): Promise<void> {
 /** The database is as if there had been no upgrade. A table that others publish by now needs its replica identity for them. */
 export async function unpublish(session: Session): Promise<void> {
   if (!(await isThere(session))) return;
+  await removeEquality(session.client);
   await session.client.query(
     `drop function if exists ${schema}.send_change cascade; drop publication if exists ${publications}`,
   );

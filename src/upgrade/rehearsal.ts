@@ -141,7 +141,7 @@ async function describeUnsent(live: Side, copy: Server, database: string) {
       )),
       ...(await ask(
         `select relation::text from ${schema}.identified where relation::text !~ '^postgres_cluster\\.'`,
-        "without a primary key, updates and deletes follow slowly, and not at all with a column such as json",
+        "without a primary key, updates and deletes follow slowly",
       )),
       ...(await ask(numbered.query, numbered.why)),
       ...(await ask(

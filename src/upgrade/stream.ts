@@ -5,6 +5,7 @@ import { conflictsIn, wordsOf } from "../follow/conflicts.ts";
 import { dropSlot, dropSubscription, hasSlot } from "../follow/subscription.ts";
 import { inTransaction } from "../follow/waiting.ts";
 import { renderConninfo } from "../importing/conninfo.ts";
+import { provideEquality, removeEquality } from "../importing/equality.ts";
 import { upgrader } from "../nodes/render/patroni.ts";
 import { until } from "../place/until.ts";
 import { publications, schema } from "./publish.ts";
@@ -26,6 +27,7 @@ export const hasStream = async ({ from, to, database }: Link): Promise<boolean> 
 export async function subscribe({ from, to, database }: Link, since?: string): Promise<void> {
   const client = await to.client(database);
   await inTransaction({ client }, async () => {
+    await provideEquality(client);
     await client.query(`create subscription ${schema} connection ${pg.escapeLiteral(renderConninfo(from.conninfo(database, upgrader)))}
         publication ${publications} with (connect = false, slot_name = ${slotFor(database)}, failover = true, streaming = off);
       alter subscription ${schema} owner to ${upgrader};
@@ -42,7 +44,11 @@ export async function subscribe({ from, to, database }: Link, since?: string): P
 
 /** On both sides. */
 export async function unsubscribe({ from, to, database }: Link): Promise<void> {
-  if (await isSubscribed(to, database)) await dropSubscription(await to.client(database), schema);
+  if (await isSubscribed(to, database)) {
+    const client = await to.client(database);
+    await removeEquality(client);
+    await dropSubscription(client, schema);
+  }
   await dropSlot(await from.client(), slotFor(database));
 }
 
@@ -72,10 +78,8 @@ export class Stuck extends UserError {
 
 async function whyStuck({ container }: Server): Promise<Stuck> {
   const last = conflictsIn(await container.logTail(200)).at(-1);
-  if (!last) return new Stuck(`it stands still; its log may say why: ${container.commands.logs}`);
-  const lacksKey = last.message.startsWith("could not identify an equality operator");
-  const advice = lacksKey ? `. That happens at each update or delete in ${last.table}, until it has a primary key` : "";
-  return new Stuck(`it stands still: ${wordsOf(last)}${advice}`);
+  if (!last) return new Stuck(`replication has stopped; its log may say why: ${container.commands.logs}`);
+  return new Stuck(`replication has stopped: ${wordsOf(last)}`);
 }
 
 /** In milliseconds: an index may take long to be made, and more attempts than a failover takes mean that it gets no further. */
@@ -90,7 +94,7 @@ export async function catchUp({ from, to, database }: Link, update: (detail: str
   const look = async () => {
     const left = await behind(from, slotFor(database), position);
     if (left === 0) return true;
-    update(`${formatBytes(left)} to go`);
+    update(`${formatBytes(left)} of WAL still to apply`);
     const [count = 0] = await to.values<number>(errors, "postgres", [database]);
     if (left < best.left) best = { left, errors: count };
     if (count > best.errors + attempts) throw await whyStuck(to);

@@ -153,7 +153,7 @@ test("the former nodes go, and nothing of the upgrade stays", async () => {
   expect(await whileWriting(pooled, done)).toEqual([]);
   expect((await cluster.run("status")).stdout).not.toMatch(/pg-1|pg-2/);
   expect(await state()).toBe(before);
-  const left = `select nspname from pg_namespace where nspname ~ 'upgrade' union all select rolname from pg_roles where rolname ~ 'upgrade|copy'
+  const left = `select nspname from pg_namespace where nspname ~ 'upgrade|equality' union all select rolname from pg_roles where rolname ~ 'upgrade|copy'
     union all select slot_name from pg_replication_slots where slot_name ~ 'upgrade' union all select pubname from pg_publication
     union all select evtname from pg_event_trigger where evtname ~ 'upgrade' union all select relname from pg_class where relreplident = 'f'`;
   expect(await psql(cluster, left)).toBe("");

@@ -4,6 +4,7 @@ alter role auditor connection limit 1:n;
 alter database app set work_mem = 1000:n;
 select cron.schedule('night' || :n, '0 3 * * *', 'vacuum');
 insert into "My Schema"."Log; drop" (what) values ('{"a":  1}');
+update "My Schema"."Log; drop" set at = at + interval '1 day';
 
 set session authorization migrator:n;
 create table own:n (id serial, note text not null);

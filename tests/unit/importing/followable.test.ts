@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { faultsOf, type Unidentified } from "../../../src/importing/followable.ts";
+import { faultsOf } from "../../../src/importing/followable.ts";
 
 const followable = {
   level: "logical",
@@ -38,25 +38,8 @@ test.each([
 });
 
 test("a table whose rows can't be told apart gets a statement that lets them be", () => {
-  const table: Unidentified = {
-    table: 'public."Log"',
-    hasKey: false,
-    unique: null,
-    incomparable: "",
-    index: '"Log_row_id"',
-  };
-  const said = (changes: Partial<Unidentified>) =>
-    faultsOf(followable, { unidentified: [{ ...table, ...changes }] }).join();
-  expect(said({})).toContain('alter table public."Log" replica identity full;');
-  const json = "payload (json)";
-  expect(said({ incomparable: json })).toContain(
-    'alter table public."Log" add column row_id bigint generated always as identity constraint "Log_row_id" primary key;',
-  );
-  expect(said({ incomparable: json, hasKey: true })).toContain(
-    'constraint "Log_row_id" unique;\n    alter table public."Log" replica identity using index "Log_row_id";',
-  );
-  expect(said({ incomparable: json, unique: "log_at_key" })).toContain(
-    'alter table public."Log" replica identity using index log_at_key;',
-  );
-  expect(said({ incomparable: json })).not.toContain("identity full");
+  const said = (unique: string | null) =>
+    faultsOf(followable, { unidentified: [{ table: 'public."Log"', unique }] }).join();
+  expect(said(null)).toContain('alter table public."Log" replica identity full;');
+  expect(said("log_at_key")).toContain('alter table public."Log" replica identity using index log_at_key;');
 });
