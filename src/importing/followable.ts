@@ -2,12 +2,16 @@ import pg from "pg";
 import { UserError } from "../core/userError.ts";
 import type { Toolbox } from "./toolbox.ts";
 
-/** A table of which the source would refuse updates once it is published. */
+/** A table of which the source would refuse updates once it is published, or whose changed rows the target could not find. */
 export interface Unidentified {
   /** As SQL. */
   readonly table: string;
   /** An index that can take the place of a primary key, as SQL. */
   readonly unique: string | null;
+  /** Whether `replica identity full` would not help, because of a generated column: PostgreSQL does not send those. */
+  readonly generated: boolean;
+  /** As SQL: a name for the index of a new column. */
+  readonly index: string;
 }
 
 /** Every table with rows of its own, except what belongs to an extension. */
@@ -23,17 +27,17 @@ export const firingTwice = {
     from pg_trigger where tgenabled in ('A', 'R') and not tgisinternal and tgrelid::regclass::text !~ '^postgres_cluster(_upgrade)?\\.'`,
 };
 
-/** Of table `c`: what PostgreSQL accepts as its replica identity (manual, ALTER TABLE). */
+/** Of table `c`: what PostgreSQL accepts as its replica identity (manual, ALTER TABLE), and sends. */
 const uniqueIndex = `(select quote_ident(relname) from pg_index i join pg_class named on named.oid = indexrelid
     where indrelid = c.oid and indisunique and indisvalid and indimmediate and indpred is null and indexprs is null
-      and not exists (select from pg_attribute where attrelid = indrelid and attnum = any(indkey) and not attnotnull)
+      and not exists (select from pg_attribute where attrelid = indrelid and attnum = any(indkey) and (not attnotnull or attgenerated <> ''))
     order by indnatts, relname limit 1)`;
 
 /** In milliseconds: others may queue behind a statement that waits for a table. */
 const lockPatience = 500;
 
 /**
- * Publishes all tables, unless updates of some would be refused from then on: then nothing is changed, and
+ * Publishes all tables, unless updates of some would be refused from then on, or could not be followed: then nothing is changed, and
  * those are returned. Undefined if a table is locked at the moment. `stays`: otherwise it is only tried.
  */
 export async function publish(
@@ -95,8 +99,13 @@ begin
   end loop;
   perform set_config('search_path', '', true);
   perform set_config('import.said', (select coalesce(json_agg(found), '[]')::text from (
-    select name as "table", ${uniqueIndex} as "unique"
-      from unnest(names, refused) each(name, refused) join pg_class c on c.oid = each.name::regclass where refused) found), true);
+    select name as "table", ${uniqueIndex} as "unique", format('%I', left(relname, 50) || '_row_id') as index,
+        in_key or anywhere and current_setting('server_version_num')::int >= 180000 as generated
+      from unnest(names, refused) each(name, refused) join pg_class c on c.oid = each.name::regclass
+      left join lateral (select indkey from pg_index where indrelid = c.oid and (indisreplident or indisprimary) order by indisreplident desc limit 1) key on true
+     cross join lateral (select count(*) > 0 as anywhere, coalesce(bool_or(attnum = any(indkey)), false) as in_key
+        from pg_attribute where attrelid = c.oid and attgenerated <> '' and not attisdropped) computed
+     where refused or in_key) found), true);
 end $publish$`;
 
 interface Facts {
@@ -209,9 +218,19 @@ ${found.triggers.map(({ remedy }) => `    ${remedy};`).join("\n")}`,
 
 /** Pure. How rows of these tables can be told apart. Sent as a whole, they are found by comparing each column: see `provideEquality`. */
 export function identify(tables: readonly Unidentified[]): string[] {
-  if (tables.length === 0) return [];
+  const isEasy = ({ unique, generated }: Unidentified) => unique !== null || !generated;
+  const [easy, others] = [tables.filter(isEasy), tables.filter((each) => !isEasy(each))];
+  const useExisting = ({ table, unique }: Unidentified) =>
+    `    alter table ${table} replica identity ${unique ? `using index ${unique}` : "full"};`;
+  const addColumn = ({ table, index }: Unidentified) =>
+    `    alter table ${table} add column row_id bigint generated always as identity constraint ${index} unique;
+    alter table ${table} replica identity using index ${index};`;
   return [
-    `The source would refuse updates and deletes in tables without a primary key that identifies a row at any moment. Add one, or use what is there:
-${tables.map(({ table, unique }) => `    alter table ${table} replica identity ${unique ? `using index ${unique}` : "full"};`).join("\n")}`,
-  ];
+    easy.length > 0 &&
+      `Updates and deletes need a replica identity: a primary key that is not deferrable and has no generated column. Add one, or use what is there:
+${easy.map(useExisting).join("\n")}`,
+    others.length > 0 &&
+      `A generated column would identify the rows of these tables, and PostgreSQL does not send those. Add a key without one. A new column rewrites the table, and locks it meanwhile:
+${others.map(addColumn).join("\n")}`,
+  ].filter((fault) => fault !== false);
 }

@@ -9,6 +9,7 @@ let cluster: TestCluster;
 let former: FormerServer;
 let source: pg.Client;
 let others: string[];
+let firstRefusal: string;
 
 const schema = `
 create extension pg_stat_statements;
@@ -31,6 +32,8 @@ create table parent (a int primary key, json text, system_user text); -- keyword
 create table child (b int, primary key (a)) inherits (parent);
 alter table parent add c int;
 insert into child (a, b, c) values (1, 2, 3);
+create table squares (side int, area int generated always as (side * side) stored primary key);
+insert into squares values (2);
 reset role`;
 
 beforeAll(async () => {
@@ -49,9 +52,12 @@ beforeAll(async () => {
   source.on("error", () => {}); // --finish ends its session
   await source.connect();
   await source.query(schema);
+  const follow = ["--from", address, "--into", "store", "--follow", "--json"];
+  firstRefusal = (await cluster.try("import", ...follow)).stderr;
+  for (const [remedy] of firstRefusal.matchAll(/alter table .*;/g)) await source.query(remedy);
   // As with Docker Desktop, the Engine's network is not the command's.
   cluster.before = ["unshare", "--net", ...(process.getuid!() === 0 ? [] : ["--map-current-user"])];
-  const { stdout } = await cluster.run("import", "--from", address, "--into", "store", "--follow", "--json");
+  const { stdout } = await cluster.run("import", ...follow);
   cluster.before = [];
   ({ others } = JSON.parse(stdout));
 });
@@ -88,6 +94,12 @@ test("the application's sessions begin as those of the role that logged in, and 
 
 test("a table whose inherited columns come in another order is named, and its rows count as equal", () => {
   expect(others).toContainEqual(expect.stringMatching(/another order in: public\.child\.$/));
+});
+
+test("a key with a generated column is refused at the start, and the table follows after the printed remedy", async () => {
+  expect(firstRefusal).toMatch(/A generated column would identify.*\n +alter table public.squares add column/);
+  await source.query("update squares set side = 3");
+  await expect.poll(() => asApplication("select area from squares"), { timeout: 60_000 }).toEqual([{ area: 9 }]);
 });
 
 test("printed commands work while the database follows", async () => {

@@ -38,8 +38,11 @@ test.each([
 });
 
 test("a table whose rows can't be told apart gets a statement that lets them be", () => {
-  const said = (unique: string | null) =>
-    faultsOf(followable, { unidentified: [{ table: 'public."Log"', unique }] }).join();
+  const said = (unique: string | null, generated = false) =>
+    faultsOf(followable, { unidentified: [{ table: 'public."Log"', unique, generated, index: "log_row_id" }] }).join();
   expect(said(null)).toContain('alter table public."Log" replica identity full;');
-  expect(said("log_at_key")).toContain('alter table public."Log" replica identity using index log_at_key;');
+  expect(said("log_at_key", true)).toContain('alter table public."Log" replica identity using index log_at_key;');
+  expect(said(null, true)).toContain(
+    'constraint log_row_id unique;\n    alter table public."Log" replica identity using index log_row_id;',
+  );
 });
