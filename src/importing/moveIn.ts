@@ -1,5 +1,5 @@
 import { UserError } from "../core/userError.ts";
-import { createDatabase } from "../databases/ensure.ts";
+import { createDatabase } from "../databases/create.ts";
 import { explain } from "../place/explain.ts";
 import type { Progress } from "../toolchain/run.ts";
 import {

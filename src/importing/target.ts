@@ -54,7 +54,7 @@ export async function findTarget(plan: ClusterPlan, connections: Connections, da
     const owner = "select pg_get_userbyid(datdba) as owner from pg_database where datname = $1";
     return (await client.query(owner, [database])).rows[0];
   });
-  const image = (await container.inspect())!.Image;
+  const image = (await container.inspect())!.Config.Image;
   const owner: string = found?.owner ?? plan.owner;
   const nodes = scope.nodes.map((each) => containerOf(plan, each));
   return { plan, container, node: leader.name, nodes, image, connections, database, owner, isNew: !found };

@@ -18,11 +18,16 @@ create publication postgres_cluster_upgrade for table upgrade.failures, upgrade.
 create publication postgres_cluster_upgrade_statements for table upgrade.statements with (publish = 'insert');
 
 -- Tables with rows of their own. pg_repack's come and go with it. Since version 18, PostgreSQL refuses updates of a published table that a
--- generated column identifies.
+-- generated column identifies. A declared publication may leave a table without a replica identity on purpose, so that its updates fail
+-- instead of stopping the subscribers: that stays so.
 create view upgrade.tables as
   select c.oid::regclass as relation, relowner::regrole as owner, relreplident as identity, has_key,
          exists (select from pg_publication_rel join pg_publication p on p.oid = prpubid
                   where prrelid = c.oid and pubname = 'postgres_cluster_upgrade') as is_sent,
+         relreplident <> 'f' and pg_get_replica_identity_index(c.oid) is null
+           and not exists (select from pg_publication_rel join pg_publication p on p.oid = prpubid
+                  where (prrelid = c.oid or prrelid in (select relid from pg_partition_ancestors(c.oid))) and pubupdate and pubdelete
+                    and obj_description(p.oid, 'pg_publication') = 'declared in the stack config') as needs_identity,
          relpersistence = 'p' and not exists (select from pg_attribute where attrelid = c.oid and attgenerated <> '' and not attisdropped
            and coalesce((select attnum = any(indkey) from pg_index where indexrelid = pg_get_replica_identity_index(c.oid)), true)) as can_be_sent
     from pg_class c join pg_namespace n on n.oid = relnamespace,
@@ -91,7 +96,7 @@ begin
   if it.identity = 'f' and it.has_key and (target, 'default') in (table upgrade.identified) then
     perform upgrade.here_and_there('identify', target, false);
     select * into it from upgrade.tables where relation = target;
-  elsif it.can_be_sent and it.identity <> 'f' and pg_get_replica_identity_index(target) is null then
+  elsif it.can_be_sent and it.needs_identity then
     perform upgrade.here_and_there('identify', target, true);
   end if;
   if it.can_be_sent <> it.is_sent then perform upgrade.here_and_there('set_sent', target, it.can_be_sent); end if;
@@ -176,7 +181,8 @@ create function upgrade.what_was_dropped(tag text, written text) returns text la
   select case when tag ~ '^DROP (TABLE|INDEX|VIEW|SEQUENCE)$' then format('%s %s cascade', tag, string_agg(object_identity, ', '))
               else upgrade.repeatable(tag, written, null) end
     from pg_event_trigger_dropped_objects()
-   where original and not is_temporary and object_identity !~ '\m(pg_temp(_\d+)?|repack)\.|^repack_trigger ' having count(*) > 0
+   where original and not is_temporary and object_type !~ ' column$'
+     and object_identity !~ '\m(pg_temp(_\d+)?|repack)\.|^repack_trigger ' having count(*) > 0
 $$;
 
 -- A change is never refused because the other side can't be told of it.
@@ -209,7 +215,7 @@ begin
 exception when others then
   insert into upgrade.failures (what) values (format('%s was not sent: %s', tg_tag, sqlerrm));
   -- A published table that has lost its key would refuse updates.
-  perform upgrade.identify(relation, true) from upgrade.tables where is_sent and identity <> 'f' and pg_get_replica_identity_index(relation) is null;
+  perform upgrade.identify(relation, true) from upgrade.tables where is_sent and needs_identity;
 end $$;
 
 -- ---- Where they follow

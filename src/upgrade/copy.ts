@@ -18,7 +18,7 @@ export async function dump({ from, database }: Both, tools: Toolbox, update: Upd
   const measure = async () =>
     `${formatBytes(Number.parseInt(await tools.run(`du -sb ${shared}/dump`), 10))} compressed`;
   const jobs = await jobsOn(tools.container.engine);
-  await using own = await tools.withProgramsOf((await from.container.inspect())!.Image);
+  await using own = await tools.withProgramsOf((await from.container.inspect())!.Config.Image);
   await watching(measure, update, () =>
     own.run(script, `--jobs=${jobs}`, ...apart, ...(snapshot ? [`--snapshot=${snapshot}`] : [])),
   );

@@ -42,8 +42,7 @@ export async function rehearse(live: Side, version: number, image: string, progr
   const { plan, scope } = live;
   const { stack } = plan;
   await using restored = await progress.step("Rehearsal: restoring the newest backup", (update) =>
-    // The restore ends with its result as JSON, which is no progress.
-    capabilities.find(({ lend }) => lend)!.lend!(plan, scope, (line) => line.startsWith("{") || update(line)),
+    capabilities.find(({ lend }) => lend)!.lend!(plan, scope, update),
   );
   const { engine, name } = restored.container;
   const network = `container:${name}`;

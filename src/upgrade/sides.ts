@@ -170,7 +170,7 @@ export async function toolsFor({ from, to, database }: Link): Promise<Toolbox> {
     container.readFile(paths.certificate),
     container.readFile(paths.ca),
   ]);
-  const tools = await Toolbox.open(plan.stack, found!.Image, plan.network, to.container.engine);
+  const tools = await Toolbox.open(plan.stack, found!.Config.Image, plan.network, to.container.engine);
   const files = { sslcert: own!, sslkey: own!, sslrootcert: authority! };
   await tools.define("source", from.conninfo(database, copier, [from.node]), files);
   // Standbys have all of it before clients come.

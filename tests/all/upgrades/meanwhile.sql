@@ -20,7 +20,8 @@ create table aside:n as select id, random() as luck, '{"a":  1}'::json as text, 
 create temporary table tag as select 1;
 drop table tag;
 create table passing as select 1 as one;
-drop table passing;
+create table holder (content passing);
+drop table passing, holder;
 commit;
 alter type mood add value :'n';
 update item set mood = :'n' where id = :n;
