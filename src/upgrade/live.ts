@@ -4,7 +4,7 @@ import type { ClusterPlan, ScopePlan } from "../core/plan.ts";
 import { otherVersionOf, versionOf } from "../core/postgres/versions.ts";
 import { formatBytes } from "../core/units.ts";
 import { UserError } from "../core/userError.ts";
-import { lastError } from "../follow/conflicts.ts";
+import { conflictsIn, wordsOf } from "../follow/conflicts.ts";
 import { dropSlot } from "../follow/subscription.ts";
 import { type Evidence, noAnswer, writableNodes } from "../health/evidence.ts";
 import { type Finding, fail, pass } from "../health/finding.ts";
@@ -15,7 +15,7 @@ import { createProgress } from "../toolchain/run.ts";
 import { close, note, notesOf } from "./entrance.ts";
 import { schema, unpublish } from "./publish.ts";
 import { Server, slotFor, slotPrefix } from "./sides.ts";
-import { isSubscribed } from "./stream.ts";
+import { isSubscribed, keepsFailing } from "./stream.ts";
 
 declare module "../health/evidence.ts" {
   interface Evidence {
@@ -75,10 +75,12 @@ async function lookAt(plan: ClusterPlan, scope: ScopePlan, servers: Evidence["se
     const [behind] = await from.values<number | null>(lag, "postgres", [slotFor(database)]);
     const first = `select format('At %s, this did not arrive: %s', at::timestamptz(0), what) from ${schema}.failures order by at limit 1`;
     const [failure] = (await isSubscribed(to, database)) ? await to.values(first, database) : [];
-    const isRead = typeof behind === "number";
+    const isRead = typeof behind === "number" && !(await keepsFailing(to, database));
     const state = `${database} ${isRead ? "follows" : "does not follow"} with PostgreSQL ${version}`;
     if (isRead && !failure) return pass("upgrade", `${state}, ${formatBytes(Math.max(behind, 0))} behind`, follows);
-    const error = isRead ? "" : await lastError(to.container);
+    // The log does not say in which database an error was.
+    const last = isRead ? undefined : conflictsIn(await to.container.logTail(200)).at(-1);
+    const error = last && `The last replication error on this node: ${wordsOf(last)}`;
     return { ...pass("upgrade", [state, failure, error].filter(Boolean).join(". "), follows), remedy };
   };
   const found: Finding[] = [];

@@ -17,6 +17,14 @@ const own = `from pg_subscription s join pg_database d on d.oid = subdbid where 
 export const isSubscribed = async (server: Server, database: string): Promise<boolean> =>
   (await server.rows(`select ${own}`, "postgres", [database])).length > 0;
 
+/** A worker that fails at a change is started again at once, so the publisher nearly always sees a connected reader. */
+export async function keepsFailing(server: Server, database: string): Promise<boolean> {
+  const query = `select from pg_stat_subscription_stats errors where subid = (select s.oid ${own}) and apply_error_count > 0
+    and not exists (select from pg_stat_subscription join pg_stat_activity using (pid)
+      where subid = errors.subid and backend_start < now() - interval '3 s')`;
+  return (await server.rows(query, "postgres", [database])).length > 0;
+}
+
 export const hasStream = async ({ from, to, database }: Link): Promise<boolean> =>
   (await isSubscribed(to, database)) && hasSlot(await from.client(), slotFor(database));
 

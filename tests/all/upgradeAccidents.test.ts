@@ -93,6 +93,18 @@ test("a row that is lost there is found while its table is busy, and so is what 
   }
 });
 
+test("status names the error at which a database has stopped following", async () => {
+  const follower = await leaderOf(cluster, "followers");
+  await cluster.sql(follower, "insert into item values (-1)", "app");
+  await query(pooled, "insert into item values (-1)");
+  const status = async () => (await cluster.try("status")).stdout;
+  await expect
+    .poll(status, patiently)
+    .toMatch(/app does not follow with PostgreSQL 18. The last replication error on this node: .*item/);
+  await cluster.sql(follower, "delete from item where id = -1", "app");
+  await expect.poll(status, patiently).toContain("app follows with PostgreSQL 18");
+});
+
 test("what an application runs gets no more rights there than it has", async () => {
   await query(
     pooled,
