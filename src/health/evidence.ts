@@ -68,7 +68,7 @@ export interface ContainerState {
   readonly exitCode?: number;
   /** Its address in the cluster's network; undefined if it is cut off. */
   readonly address?: string;
-  /** Id of its image. */
+  /** Name of its image: ids differ between hosts. */
   readonly image?: string;
   /** Its names in that network. */
   readonly aliases?: readonly string[];

@@ -129,7 +129,7 @@ async function containerState(plan: ClusterPlan, name: string): Promise<Containe
   const { IPAddress: address, Aliases: aliases } = info.NetworkSettings.Networks[plan.network] ?? {};
   return {
     state: Status,
-    image: info.Image,
+    image: info.Config.Image,
     // One that has never run has ended in the year 1.
     since: running ? StartedAt : Status === "created" ? info.Created : FinishedAt,
     ...(error && { error }),

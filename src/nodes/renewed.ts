@@ -2,7 +2,7 @@ import type { ClusterPlan } from "../core/plan.ts";
 import { UserError } from "../core/userError.ts";
 import { type Container, unlessSilent } from "../place/container.ts";
 import { complaintsOf } from "../place/explain.ts";
-import { imageOf } from "../place/images.ts";
+import { imageNameOf } from "../place/images.ts";
 import { cloneAnew, Patroni } from "./patroni.ts";
 
 /** Milliseconds without anything new: an `up` that was cut off may have started a node only just now. */
@@ -31,7 +31,7 @@ export async function whyNotRenewed(plan: ClusterPlan, image: string): Promise<s
 /** Undefined if it does not run. */
 async function runsWith(container: Container, image: string): Promise<boolean | undefined> {
   if (!(await container.inspect().catch(unlessSilent))?.State.Running) return undefined;
-  return (await imageOf(container))?.names.includes(image);
+  return (await imageNameOf(container)) === image;
 }
 
 async function stuck(plan: ClusterPlan, patroni: Patroni, behind: readonly { name: string; state: string }[]) {
