@@ -55,6 +55,7 @@ class SlotSync:
     def __init__(self, patroni: Any) -> None:
         self.ha, self.server = patroni.ha, patroni.postgresql
         self.attempt = threading.Thread()
+        self.tried_for: object = None
         self.done_for: object = None
         self.retry_at, self.pause = 0.0, 1.0
 
@@ -66,10 +67,13 @@ class SlotSync:
     def look(self, cluster: Any) -> None:
         if self.server.role == "primary" or self.server.state != "running" or self.attempt.is_alive():
             return
-        if not cluster.leader or self.server.replication_state() != "streaming" or time.monotonic() < self.retry_at:
+        if not cluster.leader or self.server.replication_state() != "streaming":
             return
-        state = (self.server.is_running(), cluster.leader.name, self.server.slots_handler._query(UNFINISHED))
-        if state != self.done_for:
+        upstream = (self.server.is_running(), cluster.leader.name)
+        if upstream != self.tried_for:
+            self.tried_for, self.retry_at, self.pause = upstream, 0.0, 1.0
+        state = (upstream, self.server.slots_handler._query(UNFINISHED))
+        if state != self.done_for and time.monotonic() >= self.retry_at:
             self.attempt = threading.Thread(target=self.copy_missing, args=(state,), daemon=True)
             self.attempt.start()
 
