@@ -59,7 +59,7 @@ function examineParameters(evidence: Evidence, node: string, server: Server): Fi
     const reset = `${superuserPsql(plan.stack, node)} -c 'alter system reset all' -c 'select pg_reload_conf()'`;
     found(
       `set by ALTER SYSTEM: ${server.altered.join(", ")}`,
-      `these override the stack file. To go back to its values: ${reset}. To keep one, first put that value into \`parameters\` and run \`up\``,
+      `these override the stack file. If a value is to stay, first put it into \`parameters\` and run \`up\`; then ${reset}`,
     );
   }
   if (!server.loaded) found("the server has not read its configuration since it was changed", reload);
