@@ -106,7 +106,7 @@ async function inspect(plan: ClusterPlan, database: string): Promise<{ container
   if (found?.slots.length > 0) {
     const drops = found.slots.map((slot: string) => `select pg_drop_replication_slot('${slot}')`);
     throw new UserError(
-      `Database ${database} has replication slots, whose consumers can't follow it back in time. Stop them, and drop the slots: ${psqlCommand(container.commands.psql, "postgres", drops)}`,
+      `Database ${database} has replication slots, whose consumers can't follow it back in time. Stop them, and drop the slots: ${psqlCommand(container.commands.psql, "postgres", drops)}\nAfter the restore, \`up --allow-data-loss\` creates the declared ones again.`,
     );
   }
   return { container, exists: found !== undefined };

@@ -177,8 +177,6 @@ async function settleOwners({ plan, ask }: Leader, databases: readonly DatabaseS
 
 const lockNotAvailable = "55P03";
 
-export { createDatabase } from "./create.ts";
-
 /** What has an owner of its own, and PostgreSQL's command for it where that has another name. */
 const commands = `case classid when 'pg_proc'::regclass then 'routine' when 'pg_statistic_ext'::regclass then 'statistics' else type end`;
 const owned = `select format('alter %s %s', ${commands}, identity) as start from pg_shdepend d

@@ -13,7 +13,7 @@ const fixed: readonly (readonly [name: string | RegExp, reason: string])[] = [
   [/^unix_socket_(?:directories|group|permissions)$/, "the node is administered over this socket"],
   [
     /^log(?:_destination|ging_collector|_directory|_filename|_file_mode|_rotation_.*|_truncate_on_rotation)$/,
-    "the server writes to the container's log: `docker logs`",
+    "the server writes to the container's log, which the command `logs` shows",
   ],
   ["ssl", "nothing is served without TLS"],
   [/^ssl_(?!min_protocol_version$)/, "the cluster issues and installs its own certificates"],
