@@ -16,6 +16,7 @@ import { UserError } from "../core/userError.ts";
 import { imageOf } from "../place/buildImage.ts";
 import { containerOf } from "../place/cluster.ts";
 import type { Container } from "../place/container.ts";
+import { refuseOtherProject } from "../toolchain/ownership.ts";
 import { type Prepared, prepare } from "../toolchain/prepare.ts";
 import { projectDir } from "../toolchain/project.ts";
 import { specOf, withoutOthers, withVersion } from "../upgrade/declare.ts";
@@ -117,6 +118,7 @@ async function restoreVersion(options: RestoreOptions, target: RestoreTarget | u
   const goal = target ? `back to ${target.text}` : "to the newest state";
   say(`${as ?? stack}: ${goal}`);
   if (!isSpread(source)) await prepare({ docker: "install", baseImage: true });
+  await refuseOtherProject(stack, { hosts: source.hosts });
   if (as) await declare(source, text, as);
   const spec = await loadSpecFromFile(projectDir, as ?? stack);
   const plan = planCluster(spec);

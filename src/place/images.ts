@@ -33,26 +33,6 @@ export async function restoreImageTags(plan: ClusterPlan): Promise<void> {
   await Promise.all(restored);
 }
 
-/** An image, as one Engine knows it: another one that keeps images in another way gives it another id. */
-interface KnownImage {
-  readonly id: string;
-  readonly names: readonly string[];
-}
-
-/** The image that a container was made from; undefined if there is no such container. */
-export async function imageOf(container: Container): Promise<KnownImage | undefined> {
-  const id = (await container.inspect())?.Image;
-  if (id === undefined) return undefined;
-  const image = await container.engine.getImage(id).inspect().catch(unlessAbsent); // it may have made room for a later one
-  return { id, names: image?.RepoTags ?? [] };
-}
-
-/** Whether two Engines mean the same one. Their names of it end with the stack's; other stacks may use it as well. */
-export function isSameImage(one: KnownImage | undefined, other: KnownImage | undefined, stack: string): boolean {
-  const isShared = (name: string) => name.endsWith(`-${stack}`) && other?.names.includes(name);
-  return one?.id === other?.id || one?.names.some(isShared) === true;
-}
-
 /** A variable by which `update` tells Pulumi's program that the pool gets newer packages, too. */
 export const renewPool = "POSTGRES_CLUSTER_RENEW_POOL";
 

@@ -82,7 +82,7 @@ export async function prepare(
   const state = cluster === undefined ? undefined : await findStackState(prepared, cluster);
   if (cluster !== undefined) {
     const { refuseOtherProject } = await import("./ownership.ts");
-    const hosts = wanted.docker && (await hostsOf(project, cluster));
+    const hosts = await hostsOf(project, cluster);
     await refuseOtherProject(cluster, { hosts, resources: state?.resources }, project);
   }
   if (cluster !== undefined && state !== undefined) {

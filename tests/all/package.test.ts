@@ -113,9 +113,12 @@ test.each([11, 12])("npm %i installs it from git, and again in a fresh checkout"
   const { name } = folder;
   // npm 12 needs a newer Node than this machine may have.
   await folder.shell(
-    `mkdir tools project; npm install --prefix tools npm@${version}; ln -s '${process.execPath}' tools/node_modules/.bin`,
+    `mkdir tools project; cd tools; npm init --yes; npm install npm@${version}; ln -s '${process.execPath}' node_modules/.bin`,
   );
-  const shell = (script: string) => folder.shell(`PATH=$PWD/tools/node_modules/.bin:$PATH; cd project; ${script}`);
+  const shell = (script: string) =>
+    folder.shell(
+      `export NPM_CONFIG_GLOBALCONFIG=$(npm config get globalconfig); PATH=$PWD/tools/node_modules/.bin:$PATH; cd project; ${script}`,
+    );
   expect(await shell("npm --version")).toMatch(`${version}.`);
   await shell(`npx --yes --allow-git=all --package='git+file://${projectDir}' postgres-cluster init --stack ${name}`);
   await shell(
