@@ -82,7 +82,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.cluster }}: {{ $labels.instance }} serves rows that are at least {{ $value | humanizeDuration }} old, and would have to replay that WAL before it could become the primary"
-          description: 'to see what replay waits for: `npm run psql -- --stack {{ $labels.cluster }} --superuser --node {{ $labels.instance }} -- -c "select wait_event_type, wait_event from pg_stat_activity where backend_type = ''startup''"`'
+          description: "to see what replay waits for: `npm run psql -- --stack {{ $labels.cluster }} --superuser --node {{ $labels.instance }} -- -c \"select wait_event_type, wait_event from pg_stat_activity where backend_type = 'startup'\"`"
       - alert: PostgresPartDown
         expr: up{job="postgres-cluster"} < 1
         for: 60s
@@ -325,7 +325,7 @@ groups:
           severity: info
         annotations:
           summary: "{{ $labels.cluster }}: {{ $labels.instance }} shows rows as they were {{ $value | humanizeDuration }} ago"
-          description: 'to see what replay waits for: `npm run psql -- --stack {{ $labels.cluster }} --superuser --node {{ $labels.instance }} -- -c "select wait_event_type, wait_event from pg_stat_activity where backend_type = ''startup''"`'
+          description: "to see what replay waits for: `npm run psql -- --stack {{ $labels.cluster }} --superuser --node {{ $labels.instance }} -- -c \"select wait_event_type, wait_event from pg_stat_activity where backend_type = 'startup'\"`"
       - alert: PostgresTransactionIds
         expr: postgres_cluster_transaction_ids_used_ratio > 0.5
         labels:
