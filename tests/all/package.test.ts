@@ -85,7 +85,9 @@ test("init changes nothing of an application with the newest TypeScript, and its
   ]) {
     for (const command of commands) {
       const said = await folder.refusal(`${settings}; cd blog; npm run ${command} --stack ${name}`);
-      expect(said, command).toContain(`Stack ${name} ${where} belongs to another project`);
+      // `restore` asks Docker before it needs Pulumi.
+      const found = command.startsWith("restore") ? "on Docker" : where;
+      expect(said, command).toContain(`Stack ${name} ${found} belongs to another project`);
     }
     const plain = `${settings}; cd blog; eval "$(npm run --silent env)"; pulumi up --yes --skip-preview --stack ${name}`;
     expect(await folder.refusal(plain)).toContain("belongs to another project");
