@@ -5,7 +5,7 @@ import { Container, unlessAbsent } from "./container.ts";
 import { engineAt } from "./engineAt.ts";
 
 // Images are passed around by name. An id means something on one Engine only, since the classic image store and containerd's
-// derive it differently, and a rebuild need not repeat it: see docs/adr/0085-image-names.md.
+// derive it differently, and a rebuild need not repeat it: see docs/adr/0082-image-names.md.
 
 /** Undefined if this Engine has not got an image of that name. */
 export const imageId = async (engine: Docker, name: string): Promise<string | undefined> =>
