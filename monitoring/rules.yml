@@ -68,21 +68,21 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.cluster }}: lock queue on {{ $labels.object }} in {{ $labels.database }} for over a minute; clients waiting: {{ $value }}. Held by {{ $labels.holder }}. First in the queue: {{ $labels.head }}. {{ $labels.advice }}: {{ $labels.statement }}"
-          description: '`npm run psql -- --stack {{ $labels.cluster }} --superuser --node {{ $labels.instance }} -- -c "{{ $labels.statement }}"`. To prevent it, set `lock_timeout` in migrations, and `idle_in_transaction_session_timeout` in `parameters`'
+          description: '`npm run psql -- --stack {{ $labels.cluster }} --superuser --node {{ $labels.instance }} -- -d postgres -c "{{ $labels.statement }}"`. To prevent it, set `lock_timeout` in migrations, and `idle_in_transaction_session_timeout` in `parameters`'
       - alert: PostgresReplayBlocked
         expr: postgres_cluster_replay_blocked_seconds > 60
         labels:
           severity: warning
         annotations:
           summary: "{{ $labels.cluster }}: {{ $labels.instance }} serves rows that are at least {{ $value | humanizeDuration }} old: WAL replay waits on a {{ $labels.conflict }} conflict, and the oldest session that can cause it is {{ $labels.pid }} ({{ $labels.user }} in {{ $labels.database }})"
-          description: '`npm run psql -- --stack {{ $labels.cluster }} --superuser --node {{ $labels.instance }} -- -c "select pg_terminate_backend({{ $labels.pid }})"` ends it. `max_standby_streaming_delay` in `parameters` limits how long a query may block replay'
+          description: '`npm run psql -- --stack {{ $labels.cluster }} --superuser --node {{ $labels.instance }} -- -d postgres -c "select pg_terminate_backend({{ $labels.pid }})"` ends it. `max_standby_streaming_delay` in `parameters` limits how long a query may block replay'
       - alert: PostgresReplayBehind
         expr: postgres_cluster_replay_behind_seconds > 300
         labels:
           severity: warning
         annotations:
           summary: "{{ $labels.cluster }}: {{ $labels.instance }} serves rows that are at least {{ $value | humanizeDuration }} old, and would have to replay that WAL before it could become the primary"
-          description: "to see what replay waits for: `npm run psql -- --stack {{ $labels.cluster }} --superuser --node {{ $labels.instance }} -- -c \"select wait_event_type, wait_event from pg_stat_activity where backend_type = 'startup'\"`"
+          description: "to see what replay waits for: `npm run psql -- --stack {{ $labels.cluster }} --superuser --node {{ $labels.instance }} -- -d postgres -c \"select wait_event_type, wait_event from pg_stat_activity where backend_type = 'startup'\"`"
       - alert: PostgresPartDown
         expr: up{job="postgres-cluster"} < 1
         for: 60s
@@ -113,7 +113,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.cluster }}: {{ $value | humanizePercentage }} of `max_wal_senders` are in use, and {{ $labels.user }} has several that read from no lasting slot; at 100 %, no standby can connect"
-          description: stop that consumer, if it connects again and again; `npm run psql -- --stack {{ $labels.cluster }} --superuser --node {{ $labels.instance }} -- -c "select pg_terminate_backend(pid) from pg_stat_replication where usesysid = {{ $labels.oid }}"` ends its connections. If it needs them, raise `max_wal_senders` in `parameters`
+          description: stop that consumer, if it connects again and again; `npm run psql -- --stack {{ $labels.cluster }} --superuser --node {{ $labels.instance }} -- -d postgres -c "select pg_terminate_backend(pid) from pg_stat_replication where usesysid = {{ $labels.oid }}"` ends its connections. If it needs them, raise `max_wal_senders` in `parameters`
       - alert: PostgresSubscriptionStands
         expr: postgres_cluster_subscription_stands_seconds > 60
         labels:
@@ -141,7 +141,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.cluster }}: the database {{ $labels.database }} {{ $labels.how }}"
-          description: '`npm run psql -- --stack {{ $labels.cluster }} --superuser --node {{ $labels.instance }} -- -c "{{ $labels.statement }}"` opens it for new sessions'
+          description: '`npm run psql -- --stack {{ $labels.cluster }} --superuser --node {{ $labels.instance }} -- -d postgres -c "{{ $labels.statement }}"` opens it for new sessions'
       - alert: PostgresPoolWaits
         expr: postgres_cluster_pool_waits_seconds > 10
         for: 30s
@@ -295,21 +295,21 @@ groups:
           severity: info
         annotations:
           summary: "{{ $labels.cluster }}: lock queue on {{ $labels.object }} in {{ $labels.database }} for {{ $value | humanizeDuration }}. Held by {{ $labels.holder }}. First in the queue: {{ $labels.head }}. {{ $labels.advice }}: {{ $labels.statement }}"
-          description: '`npm run psql -- --stack {{ $labels.cluster }} --superuser --node {{ $labels.instance }} -- -c "{{ $labels.statement }}"`. To prevent it, set `lock_timeout` in migrations, and `idle_in_transaction_session_timeout` in `parameters`'
+          description: '`npm run psql -- --stack {{ $labels.cluster }} --superuser --node {{ $labels.instance }} -- -d postgres -c "{{ $labels.statement }}"`. To prevent it, set `lock_timeout` in migrations, and `idle_in_transaction_session_timeout` in `parameters`'
       - alert: PostgresIdleInTransaction
         expr: postgres_cluster_idle_in_transaction_seconds > 300
         labels:
           severity: info
         annotations:
           summary: "{{ $labels.cluster }}: {{ $labels.user }} has left a transaction in {{ $labels.database }} open for {{ $value | humanizeDuration }} without doing anything: it keeps locks and dead rows"
-          description: '`npm run psql -- --stack {{ $labels.cluster }} --superuser --node {{ $labels.instance }} -- -c "select pg_terminate_backend({{ $labels.pid }})"` ends it. To have PostgreSQL end the next one: `idle_in_transaction_session_timeout` in `parameters`'
+          description: '`npm run psql -- --stack {{ $labels.cluster }} --superuser --node {{ $labels.instance }} -- -d postgres -c "select pg_terminate_backend({{ $labels.pid }})"` ends it. To have PostgreSQL end the next one: `idle_in_transaction_session_timeout` in `parameters`'
       - alert: PostgresLongTransaction
         expr: postgres_cluster_longest_transaction_seconds > 900
         labels:
           severity: info
         annotations:
           summary: "{{ $labels.cluster }}: a transaction of {{ $labels.user }} in {{ $labels.database }} has been open for {{ $value | humanizeDuration }}: dead rows are kept until it ends"
-          description: 'if nobody needs what it does: `npm run psql -- --stack {{ $labels.cluster }} --superuser --node {{ $labels.instance }} -- -c "select pg_terminate_backend({{ $labels.pid }})"` ends it'
+          description: 'if nobody needs what it does: `npm run psql -- --stack {{ $labels.cluster }} --superuser --node {{ $labels.instance }} -- -d postgres -c "select pg_terminate_backend({{ $labels.pid }})"` ends it'
       - alert: PostgresStandbyBehind
         expr: postgres_cluster_replication_lag_bytes > 100000000
         for: 60s
@@ -325,7 +325,7 @@ groups:
           severity: info
         annotations:
           summary: "{{ $labels.cluster }}: {{ $labels.instance }} shows rows as they were {{ $value | humanizeDuration }} ago"
-          description: "to see what replay waits for: `npm run psql -- --stack {{ $labels.cluster }} --superuser --node {{ $labels.instance }} -- -c \"select wait_event_type, wait_event from pg_stat_activity where backend_type = 'startup'\"`"
+          description: "to see what replay waits for: `npm run psql -- --stack {{ $labels.cluster }} --superuser --node {{ $labels.instance }} -- -d postgres -c \"select wait_event_type, wait_event from pg_stat_activity where backend_type = 'startup'\"`"
       - alert: PostgresTransactionIds
         expr: postgres_cluster_transaction_ids_used_ratio > 0.5
         labels:

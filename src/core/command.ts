@@ -29,7 +29,10 @@ export const quoted = (text: string): string => `'${text.replaceAll("'", "'\\''"
 /** The command that shows the log of one of a stack's containers. */
 export const logsCommand = (stack: string, container: string): string => `${run("logs")} --stack ${stack} ${container}`;
 
-/** The command that opens psql as superuser on the current primary, or on `node`. psql's own options may follow. */
+/**
+ * The command that opens psql as superuser on the current primary, or on `node`. psql's own options may follow. A remedy names its
+ * database with `-d`: the default is the application's, which may be read-only, closed or gone.
+ */
 export const superuserPsql = (stack: string, node?: string): string =>
   `${run("psql")} --stack ${stack} --superuser${node === undefined ? "" : ` --node ${node}`} --`;
 

@@ -55,17 +55,17 @@ const ours = "postgres_cluster_";
 const answers = (role: string) => `up{job="postgres-cluster", role="${role}"}`;
 const status = `for details and a remedy: ${run("status")} --stack {cluster}`;
 /** A session, by its pid. */
-const end = '`{psql} -c "select pg_terminate_backend({pid})"` ends it';
+const end = '`{psql} -d postgres -c "select pg_terminate_backend({pid})"` ends it';
 
 /** By image/lock_queues.py. A notification has no remedy, so this names the statement that releases the queue. */
 const lockQueue = "Held by {holder}. First in the queue: {head}. {advice}: {statement}";
 const releaseQueue =
-  '`{psql} -c "{statement}"`. To prevent it, set `lock_timeout` in migrations, and `idle_in_transaction_session_timeout` in `parameters`';
+  '`{psql} -d postgres -c "{statement}"`. To prevent it, set `lock_timeout` in migrations, and `idle_in_transaction_session_timeout` in `parameters`';
 
 /** A sequence. */
 const widen = "make it and the columns that it fills `bigint`, and raise its `maxvalue` if it has one of its own";
 
-const inspectReplay = `to see what replay waits for: \`{psql} -c "select wait_event_type, wait_event from pg_stat_activity where backend_type = 'startup'"\``;
+const inspectReplay = `to see what replay waits for: \`{psql} -d postgres -c "select wait_event_type, wait_event from pg_stat_activity where backend_type = 'startup'"\``;
 
 /** So that it takes fewer of the connections. */
 export const relievePool = "lower `pooling.size`, which each role has in each database";
@@ -184,7 +184,7 @@ const warnings: Rules = {
     above: 0.75,
     says: "{value} of `max_wal_senders` are in use, and {user} has several that read from no lasting slot; at 100 %, no standby can connect",
     remedy:
-      'stop that consumer, if it connects again and again; `{psql} -c "select pg_terminate_backend(pid) from pg_stat_replication where usesysid = {oid}"` ends its connections. If it needs them, raise `max_wal_senders` in `parameters`',
+      'stop that consumer, if it connects again and again; `{psql} -d postgres -c "select pg_terminate_backend(pid) from pg_stat_replication where usesysid = {oid}"` ends its connections. If it needs them, raise `max_wal_senders` in `parameters`',
   },
   PostgresSubscriptionStands: {
     check: "subscription",
@@ -210,7 +210,7 @@ const warnings: Rules = {
     measure: "database_closed",
     above: 0,
     says: "the database {database} {how}",
-    remedy: '`{psql} -c "{statement}"` opens it for new sessions',
+    remedy: '`{psql} -d postgres -c "{statement}"` opens it for new sessions',
   },
   PostgresPoolWaits: {
     check: "queue",

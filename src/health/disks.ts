@@ -98,7 +98,7 @@ function fillersOf(plan: Evidence["plan"], on: readonly [string, readonly Measur
 
 function release(plan: Evidence["plan"], { node, slot }: { readonly node: string; readonly slot: string }): string {
   if (slot === archiveSlot) return `the repository lacks it: ${run("status")} --stack ${plan.stack} says why`;
-  const drop = `${superuserPsql(plan.stack, node)} -c "select pg_drop_replication_slot('${slot}')"`;
+  const drop = `${superuserPsql(plan.stack, node)} -d postgres -c "select pg_drop_replication_slot('${slot}')"`;
   return `whoever reads from that slot has to go on. If nobody needs it any more: ${drop}`;
 }
 

@@ -112,7 +112,7 @@ function examineStandbys(evidence: Evidence, scope: ScopePlan, { name: primary, 
       return found(`is on timeline ${standby.timeline}, and ${primary} on ${server.timeline}`);
     }
     if (standby.replayPaused) {
-      const resume = `${superuserPsql(plan.stack, node)} -c 'select pg_wal_replay_resume()'`;
+      const resume = `${superuserPsql(plan.stack, node)} -d postgres -c 'select pg_wal_replay_resume()'`;
       return found("replay is paused", resume);
     }
     // It forgets a member that has been silent for 20 s.

@@ -56,7 +56,7 @@ function examineParameters(evidence: Evidence, node: string, server: Server): Fi
   if (waiting.length > 0) found(`a restart is needed for ${waiting.join(", ")}`, up);
   if (server.errors.length > 0) found(server.errors.join("; "), up);
   if (server.altered.length > 0) {
-    const reset = `${superuserPsql(plan.stack, node)} -c 'alter system reset all' -c 'select pg_reload_conf()'`;
+    const reset = `${superuserPsql(plan.stack, node)} -d postgres -c 'alter system reset all' -c 'select pg_reload_conf()'`;
     found(
       `set by ALTER SYSTEM: ${server.altered.join(", ")}`,
       `these override the stack file. If a value is to stay, first put it into \`parameters\` and run \`up\`; then ${reset}`,

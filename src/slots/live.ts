@@ -78,7 +78,7 @@ function examineRoom(evidence: Evidence, scope: ScopePlan, primary: string, used
 }
 
 const dropSlot = ({ plan }: Evidence, name: string, node: string): string =>
-  `${superuserPsql(plan.stack, node)} -c "select pg_drop_replication_slot('${name}')"`;
+  `${superuserPsql(plan.stack, node)} -d postgres -c "select pg_drop_replication_slot('${name}')"`;
 
 function beginAnew(evidence: Evidence, name: string, primary: string): string {
   if (name.startsWith(slotPrefix)) return runUp(evidence.plan);

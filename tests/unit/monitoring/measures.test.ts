@@ -57,7 +57,7 @@ describe("load", () => {
     // These are the labels of a node of an earlier release.
     expect(found!.detail).toMatch(/^lock queue on an unknown object in app for 83 min. Held by session 42\./);
     expect(found!.remedy).toMatch(
-      '`npm run psql -- --stack dev --superuser --node pg-1 -- -c "select pg_terminate_backend(42)"`',
+      '`npm run psql -- --stack dev --superuser --node pg-1 -- -d postgres -c "select pg_terminate_backend(42)"`',
     );
   });
 

@@ -25,7 +25,7 @@ test("what to do about a consumer's slot depends on whether it still lives, and 
     `npm run psql -- --stack unit --superuser -- -d shop -c "select pg_logical_emit_message(true, 'heartbeat', '')"`,
   );
   expect(remedyOf({ ...slot, active: false })).toMatch(/^start its reader soon/);
-  const drop = `npm run psql -- --stack unit --superuser --node pg-1 -- -c "select pg_drop_replication_slot('debezium')"`;
+  const drop = `npm run psql -- --stack unit --superuser --node pg-1 -- -d postgres -c "select pg_drop_replication_slot('debezium')"`;
   expect(remedyOf({ ...slot, active: false, status: "lost" })).toMatch(/begin anew/);
   expect(remedyOf({ ...slot, active: false, status: "lost" })).toContain(
     `${drop}; npm run up -- --stack unit --allow-data-loss`,
