@@ -1,14 +1,7 @@
 import * as pulumi from "@pulumi/pulumi";
 import { bringBack, whyUnusable } from "../src/apply/bringBack.ts";
-import {
-  allowDataLoss,
-  foresee,
-  lookedAt,
-  onlyImage,
-  refuseUnready,
-  sayDifferences,
-  warningsOf,
-} from "../src/apply/first.ts";
+import { allowDataLoss } from "../src/apply/environment.ts";
+import { foresee, lookedAt, onlyImage, refuseUnready, sayDifferences, warningsOf } from "../src/apply/first.ts";
 import { isSpread } from "../src/core/addresses.ts";
 import type { Declared } from "../src/core/changes/change.ts";
 import { renderChanges } from "../src/core/changes/review.ts";

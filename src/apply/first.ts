@@ -60,8 +60,6 @@ export async function warningsOf(plan: ClusterPlan, changes: Changes): Promise<r
 
 const nothing: Foreseen = { losses: [], differs: [], found: "" };
 
-export { allowDataLoss } from "./environment.ts";
-
 /** A variable by which a command tells Pulumi's program that it has looked, and what it has found. */
 export const lookedAt = "POSTGRES_CLUSTER_FOUND";
 /** Its value where Pulumi makes the image alone: there need be no cluster, or one that can't be mended. */

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
-import { say } from "../apply/environment.ts";
-import { allowDataLoss, lookedAt, onlyImage } from "../apply/first.ts";
+import { allowDataLoss, say } from "../apply/environment.ts";
+import { lookedAt, onlyImage } from "../apply/first.ts";
 import { confirm } from "../commands/destroy.ts";
 import { isInteractive, runPulumi } from "../commands/pulumi.ts";
 import { interruptibly } from "../commands/signals.ts";

@@ -6,13 +6,14 @@ import { clusterPlan } from "../commands/clusterPlan.ts";
 import { confirm } from "../commands/destroy.ts";
 import { isInteractive } from "../commands/pulumi.ts";
 import { psqlCommand, run } from "../core/command.ts";
-import { paths } from "../core/paths.ts";
 import { type ClusterPlan, entranceScope } from "../core/plan.ts";
 import { otherVersionOf } from "../core/postgres/versions.ts";
 import { UserError } from "../core/userError.ts";
 import { Patroni } from "../nodes/patroni.ts";
 import type { Container } from "../place/container.ts";
+import { startIsolatedServer } from "../place/isolatedServer.ts";
 import { psqlSession, withConnection } from "../place/sql.ts";
+import { until } from "../place/until.ts";
 import { prepare } from "../toolchain/prepare.ts";
 import { borrowCopy } from "./forUpgrades.ts";
 import { readTarget, targetOptions } from "./restoreTarget.ts";
@@ -41,7 +42,7 @@ export async function restoreDatabase(options: RestoreDatabaseOptions): Promise<
   const settings = rows.map(({ option }) => option);
   if (exists && target === undefined) {
     throw new UserError(
-      `Database ${database} exists, so say to which moment it is to go back: --to "2026-12-17 10:00"`,
+      `Database ${database} exists, so --to is required: the time to which it is to be restored, such as --to "2026-12-17 10:00"`,
     );
   }
   const goal = target ? `back to ${target.text}` : "as it was when it was dropped";
@@ -54,6 +55,7 @@ export async function restoreDatabase(options: RestoreDatabaseOptions): Promise<
   const recovery = [...targetOptions(target, backup), ...(target ? [] : [`--before-drop=${database}`])];
   await using copy = await borrowCopy(plan, entranceScope(plan), say, recovery);
   const limit = await openCopy(copy.container, settings, database, target === undefined);
+  const subscriptions = await subscriptionsOf(copy.container, database);
 
   // Again, because a failover may have happened meanwhile.
   const primary = await inspect(plan, database);
@@ -61,8 +63,18 @@ export async function restoreDatabase(options: RestoreDatabaseOptions): Promise<
     ? `${database.slice(0, 40)}_until_${new Date().toISOString().replaceAll(/\D/g, "").slice(0, 14)}`
     : "";
   say(`copying ${database} to ${primary.container.name}`);
-  await transfer(copy.container, primary.container, { database, aside, limit });
+  const failure = await transfer(copy.container, primary.container, { database, aside, limit });
+  if (failure !== undefined) {
+    throw new UserError(
+      `Database ${database} could not be copied:\n${failure}\n${await describeState(plan, database, aside)}\nRemove that cause and repeat the command, or restore the whole cluster as a new stack with --as NEW, and \`import\` the database from there.`,
+    );
+  }
   process.stdout.write(`Database ${database} is restored. The other databases were not touched.\n`);
+  if (subscriptions.length > 0) {
+    process.stdout.write(
+      `Its subscriptions are not restored, since their publishers have moved on: ${subscriptions.join(", ")}.\n`,
+    );
+  }
   if (aside) {
     const drop = psqlCommand(primary.container.commands.psql, "postgres", [
       `drop database ${pg.escapeIdentifier(aside)}`,
@@ -116,13 +128,6 @@ async function inspect(plan: ClusterPlan, database: string): Promise<{ container
 const neededSettings = `select format('--%s=%s', name, setting) as option from pg_settings where name in ('shared_preload_libraries',
   'wal_level', 'max_connections', 'max_locks_per_transaction', 'max_prepared_transactions', 'max_replication_slots')`;
 
-/** The copy's server runs no jobs, archives nothing, and has no network listener. */
-const startCopy = `set -e; data=${paths.data}
-echo 'local all all trust' > $data/pg_hba.conf
-: > $data/postgresql.conf > $data/postgresql.auto.conf
-pg_ctl start --silent --wait -D $data -l /tmp/log -o "\${*@Q} --listen_addresses= --max_worker_processes=0 --unix_socket_directories=${paths.socketDirectory}" ||
-  { tail -n 5 /tmp/log >&2; exit 1; }`;
-
 /**
  * Starts the restored server, and closes the database for all but superusers: the dump carries that over, so that no client sees a
  * half-restored database. Returns the connection limit that it had.
@@ -133,7 +138,7 @@ async function openCopy(
   database: string,
   isBeforeDrop: boolean,
 ): Promise<number> {
-  await copy.run(["bash", "-c", startCopy, "start", ...settings]);
+  await startIsolatedServer(copy, settings);
   return withConnection(copy, async (client) => {
     const { rows } = await client.query("select datname as name, datconnlimit as limit from pg_database");
     const found = rows.find(({ name }) => name === database);
@@ -148,6 +153,11 @@ async function openCopy(
     await client.query("update pg_database set datconnlimit = 0, datallowconn = true where datname = $1", [database]);
     return isDropping ? -1 : found.limit;
   });
+}
+
+async function subscriptionsOf(server: Container, database: string): Promise<readonly string[]> {
+  const query = "select subname from pg_subscription join pg_database d on d.oid = subdbid where datname = $1";
+  return (await withConnection(server, (client) => client.query(query, [database]))).rows.map(({ subname }) => subname);
 }
 
 /**
@@ -177,7 +187,12 @@ interface Transfer {
   readonly limit: number;
 }
 
-async function transfer(copy: Container, primary: Container, { database, aside, limit }: Transfer): Promise<void> {
+/** Returns the error messages if the copy failed. */
+async function transfer(
+  copy: Container,
+  primary: Container,
+  { database, aside, limit }: Transfer,
+): Promise<string | undefined> {
   const last = `analyze;\nalter database ${pg.escapeIdentifier(database)} connection limit ${limit};\nselect 'restored';`;
   const send = `${psqlSession}; PGDATABASE=$1 pg_dump --create --no-subscriptions && printf '%s\\n' "$2"`;
   const from = await copy.open(["bash", "-c", send, "send", database, last]);
@@ -186,9 +201,40 @@ async function transfer(copy: Container, primary: Container, { database, aside, 
   const answer = text(to.output).finally(() => from.input.destroy());
   // A receiver that fails closes its input early, and says why.
   const broken = await pipeline(from.output, to.input).catch((error: Error) => error.message);
-  if ((await answer).trim() === "restored") return;
-  const why = (await complaints).join("").trim() || broken;
-  throw new UserError(
-    `Database ${database} could not be copied, and is as it was before:\n${why}\nRemove that cause, or restore a physical copy with --as NEW, and \`import\` the database from there.`,
-  );
+  if ((await answer).trim() === "restored") return undefined;
+  return (await complaints).join("").trim() || broken || `the connection to ${primary.name} was lost`;
+}
+
+/** After a failed copy. The receiving script cannot clean up if the primary dies, or if a client has taken the database's name. */
+async function describeState(plan: ClusterPlan, database: string, aside: string): Promise<string> {
+  const patroni = new Patroni(plan, entranceScope(plan));
+  const former = aside && ` Its former contents may be in the database ${aside}.`;
+  const primary = await until(() => patroni.primary(), {
+    timeout: 30_000,
+    interval: 200,
+    onTimeout: () =>
+      new UserError(
+        `Stack ${plan.stack} lost its primary while ${database} was copied, and has no new one. That database may be incomplete.${former}`,
+      ),
+  });
+  const container = patroni.container(primary);
+  const query = "select datname as name, datconnlimit = 0 as closed from pg_database where datname = any($1)";
+  const { rows } = await withConnection(container, (client) => client.query(query, [[database, aside]]));
+  const [present, renamed] = [database, aside].map((wanted) => rows.find(({ name }) => name === wanted));
+  // Where the former database has its name again, a connection limit of 0 is its own.
+  if (!renamed && (aside || !present?.closed)) return "Nothing was changed.";
+  const [name, formerName] = [database, aside].map(pg.escapeIdentifier);
+  const undo = [
+    ...(present ? [`drop database ${name} with (force)`] : []),
+    ...(renamed
+      ? [`alter database ${formerName} rename to ${name}`, `alter database ${name} allow_connections true`]
+      : []),
+  ];
+  const found = [
+    ...(present
+      ? [`The database that is now named ${database} is ${present.closed ? "incomplete" : "not the restored one"}.`]
+      : []),
+    ...(renamed ? [`The former contents are in the database ${aside}.`] : []),
+  ];
+  return `${found.join(" ")} To undo this: ${psqlCommand(container.commands.psql, "postgres", undo)}`;
 }

@@ -6,6 +6,7 @@ import { createServer } from "node:net";
 import { basename, dirname, join, matchesGlob, relative, resolve } from "node:path";
 import { parseDocument } from "yaml";
 import packageJson from "../../package.json" with { type: "json" };
+import { say } from "../apply/environment.ts";
 import { parseStackFile } from "../core/read/fromFile.ts";
 import { validateSpec } from "../core/read/validate.ts";
 import { projectName, stackConfigPath } from "../core/spec.ts";
@@ -28,7 +29,6 @@ export interface InitOptions {
   readonly commands: readonly string[];
 }
 
-const say = (line: string) => void process.stderr.write(`${line}\n`);
 const read = (...path: string[]) => ifThere(() => readFileSync(join(...path), "utf8"));
 
 /** Makes a project from which a cluster can be brought up, or adds a stack to one. Overwrites no file, and can be run again. */

@@ -7,9 +7,6 @@ import { UserError } from "../core/userError.ts";
 import { chooseLogin, type LoginOptions } from "../entrance/login.ts";
 import { Patroni } from "../nodes/patroni.ts";
 import { containerOf } from "../place/cluster.ts";
-import { unlessEnded } from "../place/container.ts";
-import { Shell } from "../place/shell.ts";
-import { psqlSession } from "../place/sql.ts";
 import { type Attached, runAttached } from "../place/terminal.ts";
 import { until } from "../place/until.ts";
 import { prepare } from "../toolchain/prepare.ts";
@@ -78,16 +75,9 @@ async function chooseNode(plan: ClusterPlan, { node, readOnly }: PsqlOptions): P
   }
   const patroni = new Patroni(plan, entranceScope(plan));
   const standby = async () => (await patroni.members())?.find(({ state }) => state === "streaming")?.name;
-  const primary = async () => {
-    const leader = (await patroni.leader())?.name;
-    // Patroni names a leader before it is promoted, and for a moment after it has died.
-    const inRecovery = `${psqlSession}; psql -XAtc "select pg_is_in_recovery()"`;
-    const said = leader && (await Shell.in(containerOf(plan, leader)).run(inRecovery).catch(unlessEnded));
-    return said && said.stdout !== "t" ? leader : undefined;
-  };
   const lacking = readOnly ? "no standby that streams from its primary" : "no running primary";
   const advice = `Choose a node with --node (${names.join(", ")}), or see what is wrong: ${run("status")} --stack ${plan.stack}`;
-  return until(readOnly ? standby : primary, {
+  return until(readOnly ? standby : () => patroni.primary(), {
     timeout: 10_000, // longer than a failover takes
     interval: 200,
     onTimeout: () => new UserError(`Stack ${plan.stack} has ${lacking}. ${advice}`),

@@ -1,6 +1,7 @@
 import { heal } from "../apply/bringBack.ts";
 import { converge } from "../apply/converge.ts";
-import { allowDataLoss, foresee, lookedAt, refuseUnready, warningsOf } from "../apply/first.ts";
+import { allowDataLoss } from "../apply/environment.ts";
+import { foresee, lookedAt, refuseUnready, warningsOf } from "../apply/first.ts";
 import { whyLost } from "../apply/refusals.ts";
 import { nameOn } from "../core/addresses.ts";
 import type { Declared } from "../core/changes/change.ts";

@@ -147,13 +147,26 @@ export class Patroni {
     );
   }
 
+  /** The leader, once it accepts writes: Patroni names a leader before it is promoted, and for a moment after it has died. */
+  async primary(): Promise<string | undefined> {
+    const name = (await this.leader())?.name;
+    const state = name === undefined ? undefined : await this.isInRecovery(name);
+    // Any other answer is of a server that refuses the session, for a reason that the caller is going to see.
+    return state === undefined || state === "t" ? undefined : name;
+  }
+
   private async writable(): Promise<readonly Member[]> {
-    const found = this.scope.nodes.map(async (name): Promise<Member[]> => {
-      const asked = Shell.in(this.container(name)).run(`${psqlSession}; psql -XAtc "select pg_is_in_recovery()"`);
-      const isPrimary = (await asked.catch(unlessEnded))?.stdout === "f";
-      return isPrimary ? [{ name, role: "leader", state: "running" }] : [];
-    });
+    const found = this.scope.nodes.map(
+      async (name): Promise<Member[]> =>
+        (await this.isInRecovery(name)) === "f" ? [{ name, role: "leader", state: "running" }] : [],
+    );
     return (await Promise.all(found)).flat();
+  }
+
+  /** psql's output: `t`, `f`, or nothing. Undefined if the container does not run. */
+  private async isInRecovery(node: string): Promise<string | undefined> {
+    const asked = Shell.in(this.container(node)).run(`${psqlSession}; psql -XAtc "select pg_is_in_recovery()"`);
+    return (await asked.catch(unlessEnded))?.stdout;
   }
 
   /** Asks one node. Undefined if its container or Patroni in it does not run. */

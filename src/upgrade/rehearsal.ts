@@ -5,6 +5,7 @@ import { numbered } from "../importing/compareAll.ts";
 import { Toolbox } from "../importing/toolbox.ts";
 import { live as capabilities } from "../live.ts";
 import { copier } from "../nodes/render/patroni.ts";
+import { startIsolatedServer } from "../place/isolatedServer.ts";
 import { ThrowAwayContainer } from "../place/throwAway.ts";
 import type { Progress } from "../toolchain/run.ts";
 import { analyze, dump, restore } from "./copy.ts";
@@ -27,14 +28,6 @@ const settings = `select format('--%s=%s', name, reset_val) from pg_settings whe
     or name in ('shared_preload_libraries', 'cron.database_name', 'work_mem', 'maintenance_work_mem'))
   union all select format('--%s=%s', name, setting) from pg_settings where name in ('max_locks_per_transaction', 'max_connections', 'max_prepared_transactions')`;
 
-/** It takes part in nothing: it has no workers for jobs, archives nothing, and listens where only its twin is. */
-const start = `set -e; data=${paths.data}
-[ -e $data ] || cp -a /usr/local/share/trial $data
-printf 'local all all trust\\nhost all all 127.0.0.0/8 trust\\n' > $data/pg_hba.conf
-: > $data/postgresql.conf > $data/postgresql.auto.conf
-pg_ctl start --silent --wait -D $data -l /tmp/log -o "\${*@Q} --unix_socket_directories=${paths.socketDirectory} --max_worker_processes=0 --wal_level=logical" ||
-  { tail -n 5 /tmp/log; exit 1; }`;
-
 const addresses = { source: "127.0.0.1", target: "127.0.0.2" } as const;
 
 /** Restores the newest state of these nodes, and copies that to a server of `image`, as an upgrade does. The cluster is only asked. */
@@ -52,9 +45,9 @@ export async function rehearse(live: Side, version: number, image: string, progr
   );
   const newer = version > live.version ? image : (await restored.container.inspect())!.Image;
   await using tools = await Toolbox.open(stack, newer, network, engine);
-  const options = await live.values(settings);
-  await restored.container.run(["bash", "-c", start, "start", `--listen_addresses=${addresses.source}`, ...options]);
-  await empty.container.run(["bash", "-c", start, "start", `--listen_addresses=${addresses.target}`, ...options]);
+  const options = [...(await live.values(settings)), "--wal_level=logical"];
+  await startIsolatedServer(restored.container, options, addresses.source);
+  await startIsolatedServer(empty.container, options, addresses.target);
   await using from = new Server(restored.container);
   await using to = new Server(empty.container);
   await letIn(from);

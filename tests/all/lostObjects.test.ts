@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { startCluster, type TestCluster } from "../integration/support/cluster.ts";
 
 /** A declared object that was dropped is a loss, not drift; and one database can be restored alone. */
@@ -92,7 +92,7 @@ test("a dropped database is reported, not recreated, and comes back with its las
 test("an existing database goes back to a moment, and its present contents are kept", async () => {
   const moment = await sql("synapse", "create table event as select 1 as id", "select clock_timestamp()");
   await sql("synapse", "insert into event values (2)");
-  expect((await cluster.try("restore", "--database", "synapse")).stderr).toContain("say to which moment");
+  expect((await cluster.try("restore", "--database", "synapse")).stderr).toContain("--to is required");
   const { stdout } = await cluster.run("restore", "--database", "synapse", "--to", moment);
   expect(await sql("synapse", "table event")).toBe("1");
   const [, aside, drop] = /in the database (\w+)\. .*them: (.*)/.exec(stdout)!;
@@ -110,6 +110,44 @@ test("a restore that fails halfway leaves the present database as it was", async
   expect(failed).toMatchObject({ exitCode: 1, stderr: expect.stringContaining('role "gone" does not exist') });
   expect(await sql("synapse", "table event")).toBe("1\n3");
   expect((await names()).toSorted()).toEqual(before.toSorted());
+});
+
+test("an interrupted restore leaves the present database as it was; after a failover during the copy, the printed command undoes it", async () => {
+  // Checking this constraint blocks while the role postgres has that setting, so that the copy is under way for as long as needed.
+  await cluster.sql(
+    "pg-1",
+    `create function wait() returns bool language sql return pg_sleep(current_setting('test.wait', true)::int) is not null or true;
+     create table slow (id int check (wait())); insert into slow values (1)`,
+    "synapse",
+  );
+  const moment = await sql("synapse", "select clock_timestamp()");
+  await cluster.sql("pg-1", "alter role postgres set test.wait = 8");
+  const before = (await names()).toSorted();
+  const isCopying = async () =>
+    (await cluster.sql("pg-1", "select from pg_stat_activity where wait_event = 'PgSleep' and datname = 'synapse'"))
+      .length > 0;
+  const during = async (act: (group: number) => unknown) => {
+    let acted: Promise<unknown> | undefined;
+    const onCopy = (group: number) => {
+      acted = vi.waitUntil(isCopying, { timeout: 60_000 }).then(() => act(group));
+    };
+    const result = await cluster.disturb("copying synapse", onCopy, "restore", "--database", "synapse", "--to", moment);
+    await acted;
+    return result;
+  };
+
+  expect((await during((group) => process.kill(-group, "SIGINT"))).exitCode).toBe(130);
+  await expect.poll(async () => (await names()).toSorted(), { timeout: 60_000 }).toEqual(before);
+  expect(await sql("synapse", "table event")).toBe("1\n3");
+
+  const { exitCode, stderr } = await during(() => cluster.container("pg-1").handle.kill());
+  expect({ exitCode, stderr }).toEqual({ exitCode: 1, stderr: expect.stringContaining("synapse is incomplete") });
+  await cluster.paste(/To undo this: (.*)/.exec(stderr)![1]!);
+  expect(await sql("synapse", "table event")).toBe("1\n3");
+  await cluster.sql("pg-2", "alter role postgres reset test.wait");
+  await cluster.up();
+  await cluster.run("switchover", "--to", "pg-1");
+  expect((await names()).toSorted()).toEqual(before);
 });
 
 test("a dropped extension, a role with granted rights, and the application's own database are created again only when told", async () => {
