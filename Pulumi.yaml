@@ -4,7 +4,7 @@ runtime:
   options:
     typescript: false
     packagemanager: npm
-    nodeargs: --import=./src/toolchain/programStart.mjs
+    nodeargs: --allow-natives-syntax --import=./src/toolchain/programStart.mjs
 main: index.ts
 stackConfigDir: configs
 # A container that is gone, or a certificate that is about to end, shows only when Pulumi looks.

@@ -8,4 +8,4 @@ runtime:
   options:
     typescript: false # Node runs it as it is
     packagemanager: npm
-    nodeargs: --import=postgres-cluster/start
+    nodeargs: --allow-natives-syntax --import=postgres-cluster/start

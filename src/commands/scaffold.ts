@@ -36,7 +36,7 @@ runtime:
   options:
     typescript: false
     packagemanager: npm
-    nodeargs: --import=${packageJson.name}/start
+    nodeargs: --allow-natives-syntax --import=${packageJson.name}/start
 `;
 
 export const stackText = (postgres: number, port: number): string => `config:

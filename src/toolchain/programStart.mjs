@@ -17,7 +17,8 @@ const { no_grpc_proxy: direct, no_proxy: usually } = process.env;
 process.env.no_grpc_proxy = [direct || usually, "127.0.0.1"].filter(Boolean).join(",");
 
 // Otherwise the SDK and the program are compiled, and types stripped, on every run. A cache chosen by the caller takes
-// precedence.
+// precedence. Pulumi's SDK turns on V8's `--allow-natives-syntax`, and V8 rejects code that was cached with other flags. So `nodeargs` has
+// that flag from the start, for which Node keeps a cache of its own.
 module.enableCompileCache(process.env.NODE_COMPILE_CACHE ?? compileCache);
 
 // Pulumi takes a stack trace with each promise, and source-map-support then looks for the source map of each line. There
