@@ -1,34 +1,35 @@
 import { availableParallelism } from "node:os";
 import { defineConfig } from "vitest/config";
+import { LongestFirst } from "./tests/runner/sequencer.ts";
 
 const minute = 60_000;
+const setupFiles = ["tests/runner/isolate.ts"];
 
 /** Without Docker. Some start a process, which can be slow on a busy machine. Files share what is loaded: starting takes longest. */
 const pure = (name: string) => ({
-  test: { name, include: [`tests/${name}/**/*.test.ts`], testTimeout: minute, isolate: false },
+  test: { name, include: [`tests/${name}/**/*.test.ts`], setupFiles, testTimeout: minute, isolate: false },
 });
 
-/** With real Docker and real Pulumi, each file on a cluster of its own, which keeps a processor busy. */
-const live = (name: string, folders: readonly string[], groupOrder: number) => ({
+/** With real Docker and real Pulumi, each file on a cluster of its own. */
+const onContainers = (name: string) => ({
   test: {
     name,
-    include: folders.map((folder) => `${folder}/*.test.ts`),
+    include: [`tests/${name}/**/*.test.ts`],
+    setupFiles,
+    env: { TEST_USES_DOCKER: "1" },
     // Some restore a cluster five times, on a machine that has other things to do.
     testTimeout: 20 * minute,
     hookTimeout: 10 * minute,
-    maxWorkers: Math.max(2, availableParallelism()),
-    sequence: { groupOrder },
+    expect: { poll: { interval: 500 } },
+    // A file waits for leases and timeouts for about a third of its time.
+    maxWorkers: availableParallelism() + 1,
+    sequence: { groupOrder: 1 },
   },
 });
 
 export default defineConfig({
   test: {
-    projects: [
-      pure("unit"),
-      pure("golden"),
-      live("integration", ["tests/integration"], 1),
-      // Only `npm run test:all`: what takes long, and the stand-ins for Pulumi's plugins.
-      live("all", ["tests/all", "src/plugins/tests"], 2),
-    ],
+    sequence: { sequencer: LongestFirst },
+    projects: [pure("unit"), pure("golden"), onContainers("smoke"), onContainers("e2e")],
   },
 });

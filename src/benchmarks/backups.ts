@@ -1,5 +1,5 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { startCluster, type TestCluster } from "../../tests/integration/support/cluster.ts";
+import { startCluster, type TestCluster } from "../../tests/support/cluster.ts";
 import { backupsVolume } from "../backups/capability.ts";
 import { renderRepository } from "../backups/pgbackrest.ts";
 import { addressOf, paths } from "../core/paths.ts";

@@ -1,5 +1,5 @@
-import { startCluster } from "../../tests/integration/support/cluster.ts";
-import { blockReplay, unlimitedDelay } from "../../tests/integration/support/recoveryConflict.ts";
+import { startCluster } from "../../tests/support/cluster.ts";
+import { blockReplay, unlimitedDelay } from "../../tests/support/recoveryConflict.ts";
 import type { Pace } from "../drill/clients.ts";
 import { runDrill } from "../drill/drill.ts";
 import type { ScenarioName } from "../drill/scenarioNames.ts";

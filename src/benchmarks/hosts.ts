@@ -1,5 +1,5 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { ClusterOnHosts } from "../../tests/integration/support/clusterOnHosts.ts";
+import { ClusterOnHosts } from "../../tests/support/clusterOnHosts.ts";
 import type { Run } from "./run.ts";
 
 /** Clients on another machine write while the power of the leader's host fails: seconds without an acknowledged row. */

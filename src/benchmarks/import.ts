@@ -1,5 +1,5 @@
-import { startCluster } from "../../tests/integration/support/cluster.ts";
-import { formerPassword, startFormerServer } from "../../tests/integration/support/formerServer.ts";
+import { startCluster } from "../../tests/support/cluster.ts";
+import { formerPassword, startFormerServer } from "../../tests/support/formerServer.ts";
 import { engineAt } from "../place/engineAt.ts";
 import { type Run, seconds } from "./run.ts";
 import { fill, schema } from "./subscriber.ts";

@@ -3,7 +3,7 @@ import { availableParallelism, cpus, loadavg, release } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { startCluster, TestCluster } from "../../tests/integration/support/cluster.ts";
+import { startCluster, TestCluster } from "../../tests/support/cluster.ts";
 import { type ClusterPlan, withRole } from "../core/plan.ts";
 import { runDrill } from "../drill/drill.ts";
 import type { ScenarioName } from "../drill/scenarioNames.ts";

@@ -1,4 +1,4 @@
-import { freePorts, startCluster } from "../../tests/integration/support/cluster.ts";
+import { freePorts, startCluster } from "../../tests/support/cluster.ts";
 import { addressOf, paths } from "../core/paths.ts";
 import { ThrowAwayContainer } from "../place/throwAway.ts";
 import { poolPort, renderPgbouncer } from "../pooling/pgbouncer.ts";

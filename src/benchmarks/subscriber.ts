@@ -1,7 +1,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { Client } from "pg";
 import { parse } from "yaml";
-import { freePorts, TestCluster } from "../../tests/integration/support/cluster.ts";
+import { freePorts, TestCluster } from "../../tests/support/cluster.ts";
 import { addressOf, paths } from "../core/paths.ts";
 import { awaitPosition } from "../follow/subscription.ts";
 import { dumpSchema } from "../logical/schemaCopy.ts";

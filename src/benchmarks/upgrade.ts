@@ -1,7 +1,7 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { freePorts, startCluster, type TestCluster } from "../../tests/integration/support/cluster.ts";
-import { provideDebian } from "../../tests/integration/support/newerDebian.ts";
-import { leaderOf, outputOf, psql } from "../../tests/integration/support/upgrading.ts";
+import { freePorts, startCluster, type TestCluster } from "../../tests/support/cluster.ts";
+import { provideDebian } from "../../tests/support/newerDebian.ts";
+import { leaderOf, outputOf, psql } from "../../tests/support/upgrading.ts";
 import { type Account, Witness, type WitnessOptions } from "../drill/witness.ts";
 import { renderConninfo } from "../importing/conninfo.ts";
 import { upgrader } from "../nodes/render/patroni.ts";

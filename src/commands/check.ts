@@ -13,7 +13,7 @@ const checks = [
 ] as const;
 
 /**
- * Types, lint and format, and the tests that need neither Docker nor Pulumi: takes seconds. Stops at the first failure.
+ * Types, lint and format, and the tests that need neither Docker nor Pulumi. Stops at the first failure.
  */
 export async function check(): Promise<number> {
   for (const [script, ...args] of checks) {

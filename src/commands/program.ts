@@ -378,9 +378,18 @@ function createProgram(done: (exitCode: number) => void): Command {
   if (isInstalled) return program;
   verb(
     "test",
-    "Set up as `up` does, then run the tests; with --all those that take long as well. Arguments go to vitest.",
-    "0 all passed; 1 not.",
+    "Set up as `up` does, then run the unit and smoke tests. Other arguments go to vitest.",
+    "0 all passed; 1 one failed, or was skipped without being listed; 2 wrong options.",
   )
+    .addHelpText(
+      "after",
+      `
+Choosing tests:
+  --all               all tests
+  --shard K/N         the Kth of N equally long parts of the tests on containers
+  --changed [COMMIT]  those of the features whose source differs from COMMIT (default: HEAD)
+  --record            write down how long each file took, by which shards are balanced`,
+    )
     .allowUnknownOption()
     .allowExcessArguments()
     .action(async (_options, command: Command) => {
@@ -389,7 +398,7 @@ function createProgram(done: (exitCode: number) => void): Command {
     });
   verb(
     "check",
-    "Check types, lint, format and the tests that need no Docker. Takes seconds.",
+    "Check types, lint, format and the tests that need no Docker.",
     "0 all passed; otherwise that of the first check that failed.",
   ).action(async () => {
     const { check } = await import("./check.ts");

@@ -20,10 +20,10 @@ export interface Parameter {
 /** PostgreSQL's units; `8kB` is a block. Case matters. */
 export type Unit = "B" | "kB" | "8kB" | "MB" | "ms" | "s" | "min";
 
-/** What PostgreSQL says of itself: `tests/all/versions` asks the image, and writes it down. */
+/** What PostgreSQL says of itself: `tests/e2e/upgrade/versions.test.ts` asks the image, and writes it down. */
 interface Catalogue {
-  /** With the minor version. */
-  readonly version: string;
+  /** False if it was a beta or a release candidate. */
+  readonly released: boolean;
   /** Those that every image has. */
   readonly extensions: readonly string[];
   readonly parameters: readonly Parameter[];
@@ -39,7 +39,7 @@ const catalogues: Readonly<Record<number, Catalogue>> = {
 export const versions = Object.keys(catalogues).map(Number);
 
 /** The newest of which a release was asked, and not a candidate for one. */
-export const newestTried = Math.max(...versions.filter((each) => /^[\d.]+$/.test(catalogues[each]!.version)));
+export const newestTried = Math.max(...versions.filter((each) => catalogues[each]!.released));
 
 /** Where nothing is said, as in all stack files from before there was a choice. */
 export const formerVersion = 17;

@@ -8,7 +8,7 @@ import { afterEach, expect, test, vi } from "vitest";
 import { refuseOtherChoice } from "../../../components/chosenEngine.ts";
 import { refuseLater } from "../../../components/plainArgs.ts";
 import { refuse } from "../../../components/refuse.ts";
-import { MockEngine } from "../../integration/support/mockEngine.ts";
+import { MockEngine } from "../../support/mockEngine.ts";
 
 afterEach(() => vi.unstubAllEnvs());
 

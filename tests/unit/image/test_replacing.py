@@ -1,4 +1,4 @@
-"""Run by image.test.ts. tests/all/image.test.ts tries it with Patroni itself."""
+"""Run by image.test.ts. tests/e2e/image/programs.test.ts tries it with Patroni itself."""
 
 import types
 import unittest

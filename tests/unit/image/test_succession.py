@@ -1,4 +1,4 @@
-"""Run by image.test.ts. tests/all/succession.test.ts searches the larger clusters."""
+"""Run by image.test.ts. tests/e2e/failover/model.test.ts searches the larger clusters."""
 
 import os
 import sys

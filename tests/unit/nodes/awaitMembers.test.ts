@@ -2,7 +2,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import type { ClusterPlan } from "../../../src/core/plan.ts";
 import { awaitJoined, awaitMembers } from "../../../src/nodes/awaitMembers.ts";
 import { type Member, Patroni } from "../../../src/nodes/patroni.ts";
-import { localShell } from "../../integration/support/localShell.ts";
+import { localShell } from "../../support/localShell.ts";
 
 /** A node whose server has crashed, on a disk of 1 TB. */
 const crashed = (state: string, free: number, inodes = "0 0") =>

@@ -2,7 +2,7 @@ import { afterEach, expect, test, vi } from "vitest";
 import { planCluster } from "../../../src/core/planCluster.ts";
 import { validateSpec } from "../../../src/core/read/validate.ts";
 import { lostData } from "../../../src/nodes/volumes.ts";
-import { MockEngine } from "../../integration/support/mockEngine.ts";
+import { MockEngine } from "../../support/mockEngine.ts";
 
 afterEach(() => vi.unstubAllEnvs());
 

@@ -1,6 +1,6 @@
 import { afterEach, expect, test, vi } from "vitest";
 import { refuseWithoutNetwork } from "../../../src/place/network.ts";
-import { type Answers, MockEngine } from "../../integration/support/mockEngine.ts";
+import { type Answers, MockEngine } from "../../support/mockEngine.ts";
 
 afterEach(() => vi.unstubAllEnvs());
 

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { planCluster } from "../../../src/core/planCluster.ts";
 import { validateSpec } from "../../../src/core/read/validate.ts";
 import { type PortBinding, refuseUnusableHere, warnOfOtherNetworks } from "../../../src/place/network.ts";
-import { MockEngine } from "../../integration/support/mockEngine.ts";
+import { MockEngine } from "../../support/mockEngine.ts";
 
 const server = createServer();
 let port = 0;

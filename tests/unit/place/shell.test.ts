@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { Shell } from "../../../src/place/shell.ts";
-import { localShell } from "../../integration/support/localShell.ts";
+import { localShell } from "../../support/localShell.ts";
 
 test("commands run at the same time, and each gets its own answer", async () => {
   const shell = Shell.in(localShell("several"));

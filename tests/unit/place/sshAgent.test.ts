@@ -45,7 +45,9 @@ test("one login carries all questions, and a connection that has ended is made a
     require("http").createServer((request, response) => {
       response.end("OK");
       if (request.url === "/version") response.on("close", () => process.exit(255));
-    }).listen(socket);`);
+    }).listen(socket);
+    const parent = process.ppid; // ssh would end with its connection
+    setInterval(() => process.ppid === parent || process.exit(255), 200);`);
   const engine = engineAt("ssh://lively.example");
   await Promise.all([engine.ping(), engine.ping()]);
   expect(starts()).toBe(1);

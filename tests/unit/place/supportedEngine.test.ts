@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import type { HostSpec } from "../../../src/core/spec.ts";
 import { checkHosts } from "../../../src/place/supportedEngine.ts";
 import { askEngine } from "../../../src/toolchain/engine.ts";
-import { MockEngine } from "../../integration/support/mockEngine.ts";
-import { podman, snap } from "../../integration/support/unsupportedEngines.ts";
+import { MockEngine } from "../../support/mockEngine.ts";
+import { podman, snap } from "../../support/unsupportedEngines.ts";
 
 const host = (name: string, docker: string) => ({ name, address: "10.0.0.1", docker }) as HostSpec;
 

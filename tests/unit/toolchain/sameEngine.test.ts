@@ -1,7 +1,7 @@
 import { afterEach, expect, test, vi } from "vitest";
 import { refuseOtherEngine } from "../../../src/toolchain/sameEngine.ts";
 import type { Prepared } from "../../../src/toolchain/stack.ts";
-import { type Answers, MockEngine } from "../../integration/support/mockEngine.ts";
+import { type Answers, MockEngine } from "../../support/mockEngine.ts";
 
 afterEach(() => vi.unstubAllEnvs());
 

@@ -1,0 +1,123 @@
+import { afterAll, beforeAll, expect, test } from "vitest";
+import type { Change, Cost } from "../../../src/core/changes/change.ts";
+import { Witness } from "../../../src/drill/witness.ts";
+import { type StackConfig, startCluster, type TestCluster } from "../../support/cluster.ts";
+
+/** What a preview announces is what happens: which kind of step, on which nodes, in which order, with which pause. */
+let cluster: TestCluster;
+beforeAll(async () => {
+  cluster = await startCluster("quorum");
+});
+afterAll(() => cluster?.[Symbol.asyncDispose]());
+
+const nodes = (...names: string[]) => names.map((name) => ({ name }));
+const three = nodes("pg-1", "pg-2", "pg-3");
+
+/** One after the other, each on top of those before. */
+const edits: readonly [title: string, changes: StackConfig, expected: readonly Cost[]][] = [
+  ["a parameter that is reloaded", { parameters: { work_mem: "8MB" } }, ["reload"]],
+  ["a limit that goes up", { parameters: { work_mem: "8MB", max_connections: 120 } }, ["restart"]],
+  ["a limit that goes down, and another restart", { parameters: { shared_buffers: "64MB" } }, ["primaryFirst"]],
+  [
+    "a restart of one node only",
+    { nodes: [{ name: "pg-1", parameters: { shared_buffers: "80MB" } }, ...three.slice(1)] },
+    ["restart"],
+  ],
+  ["another mode, and back to the common value", { mode: "async", nodes: three }, ["restart", "reload"]],
+  [
+    "a quorum of two, and a new certificate",
+    { mode: "quorum", synchronous: { number: 2 }, rotation: { certificates: 2 } },
+    [],
+  ],
+  ["memory and processor time", { resources: { memory: "900MB", cpus: 1.5 }, synchronous: undefined }, ["inPlace"]],
+  ["shared memory, which replaces containers", { resources: { shmSize: "128MB" } }, ["replace", "inPlace"]],
+  ["a node more, and a restart policy", { nodes: [...three, { name: "pg-4" }], restart: "always" }, ["clone"]],
+  ["a node less, and the rate of base backups", { nodes: three, baseBackup: { maxRate: "50MB" } }, ["remove"]],
+  ["another certificate, which is valid for longer", { certificates: { days: 400 } }, ["reload"]],
+];
+
+/** With these, clients may lose their connection. */
+const interrupting: readonly Cost[] = ["restart", "primaryFirst", "replace", "remove"];
+
+test.for(edits)("%s", async ([, changes, expected]) => {
+  cluster.configure(changes);
+  const preview = await cluster.run("preview", "--json");
+  const [review]: [{ changes: { list: Change[] } }] = JSON.parse(preview.stdout);
+  const { list } = review.changes;
+  expect(list.map(({ cost }) => cost)).toEqual(expect.arrayContaining([...expected]));
+
+  const [before, leader] = [await look(), await cluster.primary()];
+  const errors = await errorsDuring(() => cluster.up());
+  const after = await look();
+
+  const names = Object.keys(after).filter((name) => name in before);
+  const announced = (...costs: Cost[]) => {
+    const found = list.filter(({ cost }) => costs.includes(cost));
+    return names.filter((name) => found.some(({ nodes }) => nodes.length === 0 || nodes.includes(name)));
+  };
+  const replaced = names.filter((name) => before[name]!.container !== after[name]!.container);
+  const restarted = names.filter(
+    (name) => !replaced.includes(name) && before[name]!.startedAt < after[name]!.startedAt,
+  );
+  expect(replaced, "replaced").toEqual(announced("replace"));
+  expect(restarted, "restarted").toEqual(
+    announced("restart", "primaryFirst").filter((name) => !replaced.includes(name)),
+  );
+  if (restarted.includes(leader) && restarted.length > 1) {
+    const order = restarted.toSorted((a, b) => after[a]!.startedAt - after[b]!.startedAt);
+    const primaryFirst = list.some(({ cost }) => cost === "primaryFirst");
+    expect(order.indexOf(leader), "the primary's turn").toBe(primaryFirst ? 0 : order.length - 1);
+  }
+  expect(names.length, "nodes that stay").toBe(Object.keys(before).length - announcedNodes(list, "remove").length);
+  expect(Object.keys(after).filter((name) => !(name in before))).toEqual(announcedNodes(list, "clone"));
+  if (!list.some(({ cost }) => interrupting.includes(cost))) expect(errors).toEqual({});
+});
+
+test("other ports replace the proxy, and nothing else", async () => {
+  const { port, readOnlyPort } = cluster.plan;
+  const proxy = await cluster.container("proxy").inspect();
+  const before = await look();
+  cluster.configure({ port: readOnlyPort, readOnlyPort: port });
+  expect((await cluster.run("preview")).stdout).toMatch(/clients are cut off once/);
+  await cluster.up();
+  expect(await look()).toEqual(before);
+  expect((await cluster.container("proxy").inspect())!.Id).not.toBe(proxy!.Id);
+});
+
+const announcedNodes = (list: readonly Change[], cost: Cost) =>
+  list.filter((each) => each.cost === cost).flatMap(({ nodes }) => nodes);
+
+interface Life {
+  readonly container: string;
+  /** Of its server, in seconds since the epoch. */
+  readonly startedAt: number;
+}
+
+async function look(): Promise<Readonly<Record<string, Life>>> {
+  const names = ["pg-1", "pg-2", "pg-3", "pg-4"];
+  const found = await Promise.all(
+    names.map(async (name) => {
+      const info = await cluster.container(name).inspect();
+      if (info === undefined) return [];
+      const [row] = await cluster.sql<{ at: number }>(
+        name,
+        "select extract(epoch from pg_postmaster_start_time())::float8 as at",
+      );
+      return [[name, { container: info.Id, startedAt: row!.at }] as const];
+    }),
+  );
+  return Object.fromEntries(found.flat());
+}
+
+/** What clients were told that write meanwhile. No row may be lost. */
+async function errorsDuring(work: () => Promise<unknown>): Promise<Readonly<Record<string, number>>> {
+  await using witness = await Witness.start({
+    connectionString: await cluster.connectionString(),
+    clients: 4,
+    rate: 100,
+  });
+  await work();
+  const { lost, errors } = await witness.stop();
+  expect(lost).toEqual([]);
+  return errors;
+}

@@ -1,0 +1,58 @@
+import { expect, test } from "vitest";
+import { Witness } from "../../../src/drill/witness.ts";
+import { startCluster } from "../../support/cluster.ts";
+import { rollOut } from "../../support/rollOut.ts";
+
+test("newer packages reach the standbys first, and writes pause for one switchover and the proxy", async () => {
+  const names = ["pg-1", "pg-2"];
+  await using cluster = await startCluster("async", { nodes: names.map((name) => ({ name })) });
+  const timeline = async () => {
+    const [row] = await cluster.sql<{ timeline: number }>(
+      "pg-1",
+      "select timeline_id as timeline from pg_control_checkpoint()",
+    );
+    return row!.timeline;
+  };
+  const images = () => Promise.all(names.map(async (name) => (await cluster.container(name).inspect())!.Image));
+  const data = () =>
+    Promise.all(names.map((name) => cluster.shell(name, "stat -c %i /var/lib/postgresql/data/PG_VERSION")));
+  const [former, before, kept] = [await timeline(), await images(), await data()];
+
+  cluster.configure({ updated: "2026-12-20" });
+  await using witness = await Witness.start({
+    connectionString: await cluster.connectionString(),
+    clients: 4,
+    rate: 50,
+  });
+  await rollOut(cluster);
+  const { lost, longestGap } = await witness.stop();
+  process.stdout.write(`writes paused for ${longestGap.milliseconds} ms\n`);
+  expect(lost).toEqual([]);
+  expect(longestGap.milliseconds).toBeLessThan(10_000);
+
+  const [first, second] = await images();
+  expect(first).toBe(second);
+  expect(before).not.toContain(first);
+  await cluster.sql(await cluster.primary(), "checkpoint");
+  await expect.poll(timeline).toBe(former + 1);
+  expect(await data()).toEqual(kept);
+  expect((await cluster.verify()).ok).toBe(true);
+});
+
+test("while a node with the new image does not follow, no other one gets that image", async () => {
+  const nodes = [{ name: "pg-1" }, { name: "pg-2" }];
+  await using cluster = await startCluster("async", { nodes, backups: { enabled: false } });
+  const leader = await cluster.primary();
+  const standby = leader === "pg-1" ? "pg-2" : "pg-1";
+  const { Id } = (await cluster.container(leader).inspect())!;
+  // An extension brings another image, sooner than newer packages do.
+  cluster.configure({ databases: [{ name: "app", extensions: ["hll"] }] });
+  const targets = ["image", "files", standby].flatMap((name) => ["--target", `**::${name}`]);
+  await cluster.pulumi("up", "--yes", "--skip-preview", ...targets);
+  await cluster.sql(leader, "alter role replicator nologin");
+  await cluster.sql(leader, "select pg_terminate_backend(pid) from pg_stat_replication");
+  const { exitCode, stderr } = await cluster.try("up", "--yes");
+  expect(stderr).toContain(`${standby} has the new image, and does not follow its leader`);
+  expect(exitCode).toBe(1);
+  expect((await cluster.container(leader).inspect())!.Id).toBe(Id);
+});

@@ -1,0 +1,118 @@
+import { setTimeout as delay } from "node:timers/promises";
+import pg from "pg";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import type { DrillResult } from "../../../src/drill/drill.ts";
+import type { ScenarioName } from "../../../src/drill/scenarioNames.ts";
+import { startCluster, type TestCluster } from "../../support/cluster.ts";
+import { follows, leads } from "../../support/nodes.ts";
+
+/** The scenarios of `drill`, and what else ends a primary or etcd. */
+
+/** The command, with its clients, which nobody helps. Throws unless it ends with that exit code. */
+async function drill(scenario: ScenarioName, exitCode = 0): Promise<DrillResult> {
+  const drilled = await cluster.try("drill", "--scenario", scenario, "--rate", "200", "--json");
+  if (drilled.exitCode !== exitCode)
+    throw new Error(`exit code ${drilled.exitCode}\n${drilled.stdout}${drilled.stderr}`);
+  return JSON.parse(drilled.stdout);
+}
+
+const leaders = ({ account }: DrillResult) => account.leaders.map(({ node }) => node);
+
+let cluster: TestCluster;
+beforeAll(async () => {
+  cluster = await startCluster("quorum");
+});
+afterAll(() => cluster?.[Symbol.asyncDispose]());
+
+test.for(["restart", "postmaster", "stop"] as const)("the leader's end by %s loses nothing", async (scenario) => {
+  const { account } = await drill(scenario);
+  expect(account.lost).toEqual([]);
+});
+
+test("a frozen leader never gets a write when it comes back", async () => {
+  const result = await drill("pause");
+  const [former, next, ...others] = leaders(result);
+  expect(next).not.toBe(former);
+  expect(others).toEqual([]);
+  expect(result.account).toMatchObject({ lost: [], secondPrimary: [] });
+});
+
+test.for(["arbiter", "full-house"] as const)("%s: the leader stays, and writes go on", async (scenario) => {
+  const result = await drill(scenario);
+  expect(leaders(result)).toHaveLength(1);
+  // Less than the fault lasts.
+  expect(result.account.longestGap.milliseconds).toBeLessThan(8_000);
+});
+
+test("whoever connects while the leader dies gets an answer", async () => {
+  const connectionString = await cluster.connectionString();
+  const errors: string[] = [];
+  const connect = async () => {
+    const client = new pg.Client({ connectionString, connectionTimeoutMillis: 10_000 });
+    client.on("error", () => {}); // closed by the server's end
+    await client.connect().catch(({ message }) => errors.push(message));
+    await client.end().catch(() => {});
+  };
+  for (let kill = 0; kill < 4; kill++) {
+    const leader = cluster.container(await cluster.primary()).handle;
+    const killed = leader.kill();
+    const attempts = Array.from({ length: 60 }, (_, index) => delay(index * 15).then(connect));
+    await Promise.all([killed, ...attempts]);
+    await leader.start();
+    await cluster.up();
+  }
+  expect(errors).not.toContain("timeout expired");
+});
+
+test("etcd loses all of its data: the leader stays, and its next death is survived", async () => {
+  const leader = await cluster.primary();
+  await cluster.shell("arbiter", "rm -rf /var/lib/etcd/data");
+  await cluster.container("arbiter").handle.restart({ t: 0 });
+  await cluster.up();
+  expect(await cluster.primary()).toBe(leader);
+  const { account } = await drill("kill");
+  expect(account.lost).toEqual([]);
+});
+
+test("defaults under which a standby takes no query neither stop a failover nor `up`", async () => {
+  await using cluster = await startCluster("quorum");
+  for (const name of ["pg-1", "pg-2", "pg-3"]) {
+    await cluster.sql(name, "alter system set default_transaction_isolation = 'serializable'");
+    await cluster.sql(name, "select pg_reload_conf()");
+  }
+  const leader = await cluster.primary();
+  await cluster.container(leader).handle.kill();
+  expect(await leads(cluster)).not.toBe(leader);
+  await cluster.container(leader).handle.start();
+  await follows(cluster, leader);
+  for (const name of ["pg-1", "pg-2", "pg-3"]) {
+    await cluster.sql(name, "alter system reset default_transaction_isolation");
+    await cluster.sql(name, "select pg_reload_conf()");
+  }
+  // Also what somebody has changed in Patroni's settings by hand.
+  await cluster.shell(leader, "patronictl edit-config --force --quiet -p work_mem=9MB");
+  await cluster.up();
+  expect(await cluster.sql(leader, "show work_mem")).toEqual([{ work_mem: "4MB" }]);
+});
+
+test("all containers of the nodes are gone, and none can lead without the others", async () => {
+  await using cluster = await startCluster("quorum");
+  if ((await cluster.primary()) !== "pg-3") await cluster.run("switchover", "--to", "pg-3");
+  await cluster.sql("pg-3", "create table t as select 1 as id", "app");
+  await Promise.all(["pg-1", "pg-2", "pg-3"].map((name) => cluster.container(name).handle.remove({ force: true })));
+  await cluster.up();
+  expect(await cluster.sql(await cluster.primary(), "select id from t", "app")).toEqual([{ id: 1 }]);
+});
+
+test("in mode async, rows that no standby had received are lost, counted, and kept aside", async () => {
+  cluster.configure({ mode: "async" });
+  await cluster.up();
+  const result = await drill("kill-lagging", 1);
+  const { ok, wholeAt, account, keptAside } = result;
+  expect(ok).toBe(false);
+  expect(wholeAt).not.toBeNull();
+  expect(account.lost.length).toBeGreaterThan(10);
+  const said = await cluster.container(leaders(result)[0]!).logTail(300);
+  expect(keptAside, said).not.toBeNull();
+  expect(keptAside!.transactions).toBeGreaterThanOrEqual(account.lost.length);
+});

@@ -1,0 +1,103 @@
+import { setTimeout as delay } from "node:timers/promises";
+import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
+import { startCluster, type TestCluster } from "../../support/cluster.ts";
+import { soon } from "../../support/nodes.ts";
+
+/** A process that hangs holds up neither a failover nor a switchover. */
+
+let primary: string;
+let first: string;
+let second: string;
+const handle = (name: string) => cluster.container(name).handle;
+
+const has = async (node: string, rows: string) => (await cluster.sql(node, `select from ${rows}`)).length > 0;
+
+const commit = (node: string) => cluster.sql(node, "select pg_logical_emit_message(true, '', 'x'), pg_switch_wal()");
+
+let cluster: TestCluster;
+beforeAll(async () => {
+  cluster = await startCluster("quorum", { parameters: { max_slot_wal_keep_size: "128MB" } });
+});
+afterAll(() => cluster?.[Symbol.asyncDispose]());
+beforeEach(async () => {
+  await cluster.up();
+  primary = await cluster.primary();
+  [first, second] = cluster.plan.nodes.map(({ name }) => name).filter((name) => name !== primary) as [string, string];
+});
+
+test("a standby that replays nothing is neither backed up nor promoted", async () => {
+  const [startup] = await cluster.sql(first, "select pid from pg_stat_activity where backend_type = 'startup'");
+  await cluster.shell(first, `kill -STOP ${startup!.pid}`);
+  try {
+    expect((await cluster.run("backup")).stderr).toContain("from the primary instead");
+    const { stderr } = await cluster.try("switchover", "--to", first);
+    expect([stderr, await cluster.primary()]).toEqual([expect.stringContaining("gets no further"), primary]);
+  } finally {
+    await cluster.shell(first, `kill -CONT ${startup!.pid}`);
+  }
+});
+
+test("a standby that lags is not elected when the other one has gone a moment before the primary", async () => {
+  const [receiver] = await cluster.sql(second, "select pid from pg_stat_wal_receiver");
+  await cluster.shell(second, `kill -STOP ${receiver!.pid}`);
+  // More than the network holds for it.
+  await cluster.sql(primary, "select pg_logical_emit_message(true, '', repeat('x', 30000000))");
+  await cluster.sql(primary, "create table acknowledged ()");
+  await handle(first).kill();
+  await delay(5_000); // nothing is to happen, and Patroni looks each second
+  await handle(primary).kill();
+  await cluster.shell(second, `kill -CONT ${receiver!.pid}`);
+  const leads = (node: string) => has(node, "pg_is_in_recovery() standby where not standby").catch(() => false);
+  await handle(first).start();
+  await soon("one of them leads", async () => (await leads(first)) || leads(second));
+  expect(await leads(second)).toBe(false);
+  expect(await has(first, "pg_class where relname = 'acknowledged'")).toBe(true);
+});
+
+test("a switchover waits neither for a consumer that confirms nothing nor for a frozen standby", async () => {
+  const consumer = `import psycopg2, psycopg2.extras as extras
+stream = psycopg2.connect("dbname=app", connection_factory=extras.LogicalReplicationConnection).cursor()
+stream.execute("CREATE_REPLICATION_SLOT idle TEMPORARY LOGICAL test_decoding")
+stream.start_replication("idle")
+stream.send_feedback(flush_lsn=1, force=True)
+stream.consume_stream(lambda _: None)`;
+  const reads = cluster.container(primary).exec(["timeout", "120", "python3", "-c", consumer]);
+  await soon("it reads", () =>
+    has(primary, "pg_stat_replication where usename = 'postgres' and flush_lsn is not null"),
+  );
+  await commit(primary);
+  await handle(first).pause();
+  const before = Date.now();
+  await cluster.run("switchover", "--to", second);
+  await commit(second);
+  // Less than wal_sender_timeout. The command itself waits until Patroni has forgotten the frozen one.
+  expect(Date.now() - before).toBeLessThan(45_000);
+  expect((await reads).exitCode).toBe(1);
+});
+
+test("another node takes over from a primary whose postmaster hangs", async () => {
+  await cluster.shell(primary, "kill -STOP $(head -1 /var/lib/postgresql/data/postmaster.pid)");
+  const leads = (node: string) => has(node, "pg_is_in_recovery() standby where not standby");
+  await soon("another one leads", async () => (await leads(first)) || leads(second));
+});
+
+test("a process that outlives its postmaster keeps no server from starting", async () => {
+  await cluster.shell(
+    primary,
+    "pkill -STOP -f '^postgres: .*: background writer'; kill -9 $(head -1 /var/lib/postgresql/data/postmaster.pid)",
+  );
+  await soon("it runs again", () => has(primary, "pg_stat_wal_receiver").catch(() => false));
+});
+
+test("maintenance mode keeps no server from starting: neither for an edit, nor after a power cut", async () => {
+  await cluster.shell(primary, "patronictl pause --wait");
+  cluster.configure({ resources: { shmSize: "128MB" } });
+  expect((await cluster.up()).stderr).toContain("maintenance mode");
+  await cluster.shell(primary, "patronictl pause --wait");
+  // Whoever leads since that edit goes first: a commit that it alone had would be kept aside, which is a fault.
+  for (const node of new Set([await cluster.primary(), primary, first, second])) {
+    await cluster.shell(node, "cd /var/lib/postgresql/data; : > postmaster.pid; chmod 777 .");
+    await handle(node).kill();
+  }
+  await cluster.up();
+});

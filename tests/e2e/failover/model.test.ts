@@ -1,0 +1,25 @@
+import { execFile } from "node:child_process";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { expect, test } from "vitest";
+import { projectDir } from "../../../src/toolchain/project.ts";
+
+/** Model checking of the rule by which standbys replace an unreachable primary. Needs no Docker, but minutes. */
+
+const run = promisify(execFile);
+
+test("every order of events with three nodes, and without each thing that must hold a fault", async () => {
+  const search = join(projectDir, "tests/unit/image/succession_model.py");
+  const { stdout } = await run("python3", [search], {
+    env: { ...process.env, PYTHONPATH: join(projectDir, "src/image"), PYTHONDONTWRITEBYTECODE: "1" },
+  });
+  const lines = stdout.trim().split("\n");
+  const [whole, without] = [
+    lines.filter((line) => !line.startsWith("without")),
+    lines.filter((line) => line.startsWith("without")),
+  ];
+  expect(whole.length).toBe(2);
+  for (const line of whole) expect(line).toMatch(/ states, no fault$/);
+  expect(without.length).toBe(3);
+  for (const line of without) expect(line).not.toContain("no fault");
+});

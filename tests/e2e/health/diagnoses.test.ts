@@ -1,0 +1,105 @@
+import { spawnSync } from "node:child_process";
+import { setTimeout as delay } from "node:timers/promises";
+import Docker from "dockerode";
+import pg from "pg";
+import { expect, test } from "vitest";
+import { addressOf } from "../../../src/core/paths.ts";
+import { startCluster, type TestCluster } from "../../support/cluster.ts";
+import { edit } from "../../support/edit.ts";
+import { other } from "../../support/nodes.ts";
+import { follow } from "../../support/remedies.ts";
+import { until } from "../../support/until.ts";
+
+/** `status` names the cause of a fault, with a remedy that works. */
+
+/** SQLSTATE too_many_connections. */
+const tooManyConnections = "53300";
+
+/** Also those that others, such as a backup, give back meanwhile. */
+async function takeAllConnections(cluster: TestCluster): Promise<AsyncDisposable> {
+  const connectionString = await cluster.connectionString();
+  const clients: pg.Client[] = [];
+  const ended = new AbortController();
+  const full = Promise.withResolvers<void>();
+  const take = async () => {
+    while (!ended.signal.aborted) {
+      const client = new pg.Client({ connectionString });
+      client.on("error", () => {});
+      try {
+        await client.connect();
+        clients.push(client);
+      } catch (error) {
+        if ((error as pg.DatabaseError).code !== tooManyConnections) continue; // a busy server may refuse for another reason
+        full.resolve();
+        await delay(50);
+      }
+    }
+  };
+  const taking = take();
+  await full.promise;
+  return {
+    [Symbol.asyncDispose]: async () => {
+      ended.abort();
+      await taking;
+      await Promise.all(clients.map((client) => client.end()));
+    },
+  };
+}
+
+test("what is wrong has its cause in the report, and advice that works", async () => {
+  await using cluster = await startCluster("async", { nodes: [{ name: "pg-1" }, { name: "pg-2" }] });
+  // A standby must never run with less than its primary, though one of these limits goes up and the other one down.
+  const limits = { max_connections: 60, max_worker_processes: 16 };
+  cluster.configure({ parameters: limits });
+  expect((await cluster.run("preview")).stdout).toContain("two restarts of 2 nodes");
+  expect(await edit(cluster, {})).toMatchObject({ lost: [], unexpected: [] });
+  for (const { name } of cluster.plan.nodes) {
+    expect(await cluster.container(name).logTail(10_000)).not.toContain("insufficient parameter settings");
+    for (const [limit, value] of Object.entries(limits)) {
+      expect(await cluster.sql(name, `show ${limit}`)).toEqual([{ [limit]: `${value}` }]);
+    }
+  }
+
+  const first = await cluster.primary();
+  {
+    await using _all = await takeAllConnections(cluster);
+    const { stdout } = await cluster.try("status");
+    expect(stdout).toMatch(/all connections are taken \(max_connections = 60\): \d+ of app in app/);
+    expect(stdout).toMatch(/primary +running/);
+  }
+
+  // An index that a library of another version has sorted.
+  const collation = "(select oid::text::oidvector from pg_collation where collname = '%')";
+  for (const statement of [
+    `create table names as select unnest(array['Äpfel', 'Zebra', 'apfel', 'zebra', 'Öl']) collate "de-DE-x-icu" as name`,
+    "create index names_name on names (name)",
+    `update pg_index set indcollation = ${collation.replace("%", "C")} where indexrelid = 'names_name'::regclass`,
+    "reindex index names_name",
+    `update pg_index set indcollation = ${collation.replace("%", "de-DE-x-icu")} where indexrelid = 'names_name'::regclass`,
+    "update pg_collation set collversion = '1.0' where collname = 'de-DE-x-icu'",
+  ]) {
+    await cluster.sql(first, statement, "app");
+  }
+  const { stdout } = await cluster.try("status");
+  expect(stdout).toContain("public.names_name");
+  await follow(cluster, stdout, "FAIL collation: .*\n.*What to do: ");
+  expect((await cluster.try("status")).stdout).not.toContain("collation");
+
+  // Rows that only a dead primary had.
+  const network = new Docker().getNetwork(cluster.name);
+  const behind = cluster.container(other(first)).name;
+  await network.disconnect({ Container: behind });
+  await cluster.sql(first, "create table aside as select generate_series(1, 500) as id", "app");
+  await cluster.container(first).handle.kill();
+  await network.connect({ Container: behind, EndpointConfig: { Aliases: [addressOf(other(first))] } });
+  const leads = async () => (await cluster.primary().catch(() => first)) !== first || undefined;
+  await until(leads, { timeout: 90_000, onTimeout: () => new Error("nobody leads") });
+  await cluster.container(first).handle.start();
+  const advice = async () => /to look at them: `(docker exec [^`]*)`/.exec((await cluster.try("status")).stdout)?.[1];
+  const look = await until(advice, { timeout: 120_000, onTimeout: () => new Error("no rows were kept") });
+  const shown = spawnSync("bash", ["-c", look.replace("-it", "-i")], {
+    encoding: "utf8",
+    input: "select count(*) from aside",
+  });
+  expect(shown.stdout).toMatch(/^ +500$/m);
+});

@@ -1,0 +1,197 @@
+import { renameSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { paths } from "../../../src/core/paths.ts";
+import { stackConfigPath } from "../../../src/core/spec.ts";
+import { engineAt } from "../../../src/place/engineAt.ts";
+import { TestCluster } from "../../support/cluster.ts";
+import { Hosts } from "../../support/hosts.ts";
+import { until } from "../../support/until.ts";
+
+/** One cluster over three simulated hosts, and a fourth that comes later. */
+describe("several hosts", () => {
+  let hosts: Hosts;
+  let cluster: TestCluster;
+  const names = ["a", "b", "c", "d"];
+  const declared = (numbers: readonly number[]) =>
+    numbers.map((number) => ({
+      name: names[number - 1],
+      address: hosts.address(number),
+      docker: hosts.docker(number),
+    }));
+  const nodes = ["a", "b", "c"].map((host, index) => ({ name: `pg-${index + 1}`, host }));
+
+  beforeAll(async () => {
+    hosts = await Hosts.start(3);
+    const pooling = { port: 5444 };
+    cluster = await TestCluster.create({ mode: "quorum", port: 5440, pooling, hosts: declared([1, 2, 3]), nodes });
+    cluster.before = hosts.fromOutside;
+    await cluster.start();
+  });
+  afterAll(async () => {
+    await cluster?.[Symbol.asyncDispose]();
+    hosts?.[Symbol.dispose]();
+  });
+
+  const stateOf = async () => JSON.parse((await cluster.try("status", "--json")).stdout);
+  const hostOf = (node: string) => names.indexOf(cluster.plan.nodes.find(({ name }) => name === node)!.host!) + 1;
+  const healthy = async () => ((await stateOf()).health === "healthy" ? true : undefined);
+  const becomesHealthy = () =>
+    until(healthy, { timeout: 180_000, onTimeout: () => new Error("it does not get whole") });
+
+  /** On one of the hosts. */
+  const etcdctl = (host: string, command: string) => {
+    const own = `--cacert=${paths.ca} --cert=${paths.certificate} --key=${paths.certificate}`;
+    return cluster.shell(`arbiter-${host}`, `etcdctl ${own} ${command}`);
+  };
+
+  /** Has the etcd of that host lead the others. */
+  async function letLead(host: string): Promise<void> {
+    const found = (await etcdctl(host, "endpoint status --cluster")).trim().split("\n");
+    const members = found.map((line) => line.split(", "));
+    const [, id, , , leads] = members.find(([url]) => url!.includes(`//${hosts.address(names.indexOf(host) + 1)}:`))!;
+    const all = members.map(([url]) => url).join();
+    if (leads !== "true") await etcdctl(host, `--endpoints=${all} move-leader ${id}`);
+  }
+
+  test("all that the cluster has on the leader's host dies: another node leads, and no acknowledged row is lost", async () => {
+    const { stdout } = await cluster.run("drill", "--scenario", "host", "--json");
+    expect(JSON.parse(stdout)).toMatchObject({ ok: true, account: { lost: [] } });
+  });
+
+  test("nobody can look into the primary's host: clients go on, and `status` does not say otherwise", async () => {
+    const primary = await cluster.primary();
+    hosts.engine(hostOf(primary), "away");
+    try {
+      const { health, down, faults, members } = await stateOf();
+      expect({ health, down }).toEqual({ health: "degraded", down: [] });
+      expect(faults.map(({ check }: { check: string }) => check)).toEqual(["host"]);
+      const found = members.find(({ name }: { name: string }) => name === primary);
+      expect(found).toMatchObject({ role: "primary", state: "unknown" });
+    } finally {
+      hosts.engine(hostOf(primary), "there");
+    }
+  });
+
+  test("one host's pool stands still: it is named, though the others let clients in", async () => {
+    await cluster.shell("pool-b", "pkill -STOP -x pgbouncer");
+    try {
+      const { health, faults } = await stateOf();
+      expect(health).toBe("degraded");
+      expect(faults).toContainEqual(expect.objectContaining({ check: "clients", node: "pool-b" }));
+    } finally {
+      await cluster.shell("pool-b", "pkill -CONT -x pgbouncer");
+    }
+  });
+
+  /**
+   * Whether one that has lost its lead meanwhile is asked to renew the leader's lease, and refuses, is chance: what Patroni makes of that
+   * is tried in image/programs.test.ts.
+   */
+  test("the etcd that leads stands still for a moment: the primary goes on", async () => {
+    const primary = await cluster.primary();
+    const host = names[hostOf(primary) - 1]!;
+    const term = () => cluster.sql(primary, "select pg_is_in_recovery(), pg_postmaster_start_time()::text");
+    const before = await term();
+    const { handle } = cluster.container(`arbiter-${host}`);
+    for (const milliseconds of [1000, 1250, 1500, 1750, 2000, 5000]) {
+      await letLead(host);
+      await handle.pause();
+      await delay(milliseconds); // others elect after one second or two, and requests wait for one
+      await handle.unpause();
+    }
+    await cluster.run("verify");
+    expect(await term()).toEqual(before);
+  });
+
+  test("the power of the primary's host fails: writes go on, and `up` looks after the others", async () => {
+    const dead = hostOf(await cluster.primary());
+    hosts.kill(dead);
+    const leads = () => cluster.primary().catch(() => undefined);
+    const primary = await until(leads, { timeout: 60_000, onTimeout: () => new Error("nobody leads") });
+    await cluster.sql(primary, "create table t as select 1 as id", "app");
+    const state = await stateOf();
+    expect(state.health).toBe("degraded");
+    expect(state.faults[0]).toMatchObject({ check: "host", node: names[dead - 1] });
+    cluster.configure({ parameters: { work_mem: "8MB" } });
+    const { stdout, stderr } = await cluster.try("up", "--yes");
+    expect(`${stdout}${stderr}`).toContain(`Host ${names[dead - 1]} does not answer`);
+    expect(await cluster.sql(primary, "show work_mem")).toEqual([{ work_mem: "8MB" }]);
+    cluster.configure({ parameters: { work_mem: "16MB" } });
+    await expect(cluster.pulumi("up", "--yes", "--refresh=false")).rejects.toThrow("The cluster is not verified");
+    expect(await cluster.sql(primary, "show work_mem")).toEqual([{ work_mem: "16MB" }]);
+    await hosts.boot(dead);
+    await becomesHealthy();
+  });
+
+  test("a host comes back with a new disk: `up` alone gives it what it had", async () => {
+    const other = 1 + (hostOf(await cluster.primary()) % 3);
+    hosts.kill(other);
+    hosts.replaceDisk(other);
+    await hosts.boot(other);
+    await cluster.up();
+    expect((await stateOf()).health).toBe("healthy");
+  });
+
+  test("without a stack file, as for a program, `status` finds it on any of its hosts", async () => {
+    const file = join(cluster.directory, stackConfigPath(cluster.name));
+    renameSync(file, `${file}.away`);
+    cluster.before = [...hosts.fromOutside, "env", `DOCKER_HOST=${hosts.docker(2)}`];
+    try {
+      expect((await cluster.run("status")).stdout).toMatch(/pg-1.*pg-3.*healthy/s);
+    } finally {
+      cluster.before = hosts.fromOutside;
+      renameSync(`${file}.away`, file);
+    }
+  });
+
+  test("a second stack has the same data on the same hosts, and is gone without a trace", async () => {
+    const copy = `${cluster.name}-copy`;
+    await cluster.run("restore", "--as", copy);
+    expect((await cluster.run("status", "--stack", copy)).stdout).toContain("healthy");
+    await cluster.run("destroy", "--stack", copy, "--delete-data", "--yes");
+    const volumes = [1, 2, 3].map(async (host) => (await engineAt(hosts.docker(host)).listVolumes()).Volumes);
+    const names = (await Promise.all(volumes)).flat().map(({ Name }) => Name);
+    expect(names.filter((name) => name.startsWith(copy))).toEqual([]);
+  });
+
+  test("a host is new, a node moves there, and another host, which is gone for good, is left", async () => {
+    await hosts.boot(4);
+    if ((await cluster.primary()) !== "pg-3") await cluster.run("switchover", "--to", "pg-3");
+    const moved = [nodes[0], nodes[1], { name: "pg-3", host: "d" }];
+    cluster.configure({ hosts: declared([1, 2, 3, 4]), nodes: moved, backups: { host: "a" } });
+    await cluster.up();
+    hosts.kill(3);
+    cluster.configure({ hosts: declared([1, 2, 4]) });
+    await cluster.up();
+    const listed = await etcdctl("a", "member list");
+    expect(listed.match(/arbiter-\w/g)!.sort()).toEqual(["arbiter-a", "arbiter-b", "arbiter-d"]);
+    expect(await cluster.sql("pg-3", "select id from t", "app")).toEqual([{ id: 1 }]);
+  });
+
+  test("it goes back to a moment, with the backups on another host than the data", async () => {
+    await cluster.run("backup");
+    await cluster.sql(await cluster.primary(), "select pg_create_restore_point('before')");
+    await cluster.sql(await cluster.primary(), "drop table t", "app");
+    await cluster.run("restore", "--in-place", "--yes", "--to", "before");
+    expect(await cluster.sql(await cluster.primary(), "select id from t", "app")).toEqual([{ id: 1 }]);
+  });
+
+  test("a node takes the place of another one on its host, whose ports it gets", async () => {
+    const [first, second, last] = cluster.plan.nodes.map(({ name, host }) => ({ name, host }));
+    cluster.configure({ nodes: [first, second, { name: "pg-9", host: last!.host }] });
+    await cluster.up();
+    expect((await stateOf()).health).toBe("healthy");
+  });
+
+  test("all hosts get other addresses while they run: `up` makes their containers anew", async () => {
+    await cluster.sql(await cluster.primary(), "create table moved as select 1 as id", "app");
+    const numbers = cluster.plan.hosts.map(({ name }) => names.indexOf(name!) + 1);
+    hosts.moveTo("10.93.0");
+    cluster.configure({ hosts: declared(numbers) });
+    await cluster.up();
+    expect((await stateOf()).health).toBe("healthy");
+    expect(await cluster.sql(await cluster.primary(), "select id from moved", "app")).toEqual([{ id: 1 }]);
+  });
+});

@@ -1,0 +1,86 @@
+import { spawn } from "node:child_process";
+import { setTimeout as delay } from "node:timers/promises";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import type { Status } from "../../../src/health/status.ts";
+import { startCluster, type TestCluster } from "../../support/cluster.ts";
+import { ClusterOnHosts } from "../../support/clusterOnHosts.ts";
+import { until } from "../../support/until.ts";
+import { Webhook } from "../../support/webhook.ts";
+
+describe("on one host", () => {
+  let webhook: Webhook;
+  let cluster: TestCluster;
+
+  beforeAll(async () => {
+    webhook = await Webhook.start();
+    const notify = { url: webhook.url };
+    cluster = await startCluster("async", { nodes: [{ name: "pg-1" }, { name: "pg-2" }], notify });
+  });
+  afterAll(async () => {
+    webhook?.[Symbol.dispose]();
+    await cluster?.[Symbol.asyncDispose]();
+  });
+
+  const next = (count: number) =>
+    until(async () => webhook.heard[count - 1], {
+      timeout: 180_000,
+      onTimeout: async () => new Error(`nothing is told; its log: ${await cluster.container("notify").logTail(20)}`),
+    });
+
+  test("it tells once that a node is missing, that nobody takes writes, and that all is well again", async () => {
+    expect(await next(1)).toMatchObject({ cluster: cluster.name, health: "healthy", reasons: [] });
+    const primary = await cluster.primary();
+    const standby = primary === "pg-1" ? "pg-2" : "pg-1";
+    await cluster.container(standby).handle.stop();
+    expect(await next(2)).toMatchObject({ cluster: cluster.name, health: "degraded" });
+    expect(webhook.heard[1]!.reasons).toContain(`${standby} does not answer`);
+    await cluster.container(primary).handle.stop();
+    expect(await next(3)).toMatchObject({ health: "down", reasons: expect.arrayContaining(["no node answers"]) });
+    await cluster.up();
+    expect(await next(4)).toMatchObject({ health: "healthy", reasons: [] });
+    expect(webhook.heard).toHaveLength(4);
+  });
+
+  test("a webhook that takes nothing is a fault that says why, and hears later what it missed", async () => {
+    webhook.accepts = false;
+    const primary = await cluster.primary();
+    const standby = primary === "pg-1" ? "pg-2" : "pg-1";
+    await cluster.container(standby).handle.stop();
+    const { detail } = await until(
+      async () =>
+        (JSON.parse((await cluster.try("status", "--json")).stdout) as Status).faults.find(
+          ({ check }) => check === "messages",
+        ),
+      { timeout: 180_000, interval: 5_000, onTimeout: async () => new Error("`status` says nothing of it") },
+    );
+    expect(detail).toContain("404: Not Found no_service");
+    webhook.accepts = true;
+    expect(await next(5)).toMatchObject({ health: "degraded" });
+  });
+});
+
+test("what only one of several hosts can see is told, and once", { timeout: 1_200_000 }, async () => {
+  await using spread = await ClusterOnHosts.start(3, 2);
+  const { hosts, cluster } = spread;
+  const serve = `require("http").createServer((request, answer) =>
+    request.on("end", () => answer.end(() => console.log())).pipe(process.stdout, { end: false })).listen(8080)`;
+  const [command, ...args] = [...hosts.fromOutside, process.execPath, "--eval", serve];
+  using webhook = spawn(command!, args, { stdio: ["ignore", "pipe", "inherit"] });
+  let heard = "";
+  webhook.stdout.on("data", (text) => (heard += text));
+  const told = () =>
+    heard
+      .split("\n")
+      .slice(0, -1)
+      .map((line) => JSON.parse(line).reasons);
+  const expectTold = (...reasons: string[][]) => expect.poll(told, { timeout: 180_000 }).toEqual(reasons);
+  cluster.configure({ notify: { url: `http://${hosts.address(250)}:8080` } });
+  await cluster.up();
+  await expectTold([]);
+  await cluster.container("backup").handle.stop();
+  await expectTold([], ["backup does not answer"]);
+  await delay(30_000); // in which a host that knows nothing of it would say that all is well
+  expect(told()).toHaveLength(2);
+  await cluster.container("backup").handle.start();
+  await expectTold([], ["backup does not answer"], []);
+});

@@ -1,0 +1,47 @@
+import Docker from "dockerode";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { startCluster, type TestCluster } from "../../support/cluster.ts";
+import { edit, untouched } from "../../support/edit.ts";
+
+/** Nodes join, leave and come back while clients write. No acknowledged row is lost. */
+
+let cluster: TestCluster;
+beforeAll(async () => {
+  cluster = await startCluster("quorum");
+});
+afterAll(() => cluster?.[Symbol.asyncDispose]());
+
+test("a node is added, and the one that leads is removed", async () => {
+  const names = (...nodes: string[]) => nodes.map((name) => ({ name }));
+  expect(await edit(cluster, { nodes: names("pg-1", "pg-2", "pg-3", "pg-4") })).toMatchObject(untouched);
+  const leader = await cluster.primary();
+  const others = ["pg-1", "pg-2", "pg-3", "pg-4"].filter((name) => name !== leader);
+  expect(await edit(cluster, { nodes: names(...others) })).toMatchObject({ lost: [] });
+  expect(others).toContain(await cluster.primary());
+  expect((await cluster.verify()).findings.filter(({ ok }) => !ok)).toEqual([]);
+  const { stdout } = await cluster.up("--expect-no-changes");
+  expect(stdout).toMatch(/Resources:\s+\d+ unchanged/);
+});
+
+test("new passwords, a new certificate, a new authority: nobody is refused who has the new connection string", async () => {
+  const before = await cluster.connectionString();
+  await cluster.run("rotate", "--passwords", "--certificates", "--ca");
+  expect(await cluster.connectionString()).not.toBe(before);
+  await cluster.run("rotate", "--ca", "--finish");
+  expect((await cluster.verify()).ok).toBe(true);
+});
+
+test("kept volumes: the same data, and the stalest node never leads, though it starts first", async () => {
+  const [first] = cluster.plan.nodes;
+  const leader = await cluster.primary();
+  const stale = first!.name === leader ? cluster.plan.nodes[1]! : first!;
+  await cluster.sql(leader, "create table kept as select 1 as row", "app");
+  await cluster.container(stale.name).handle.stop();
+  await cluster.sql(leader, "insert into kept select generate_series(2, 1000)", "app");
+  await cluster.run("destroy", "--yes");
+  expect(await new Docker().getVolume(stale.keeps.volume).inspect()).toMatchObject({ Name: stale.keeps.volume });
+  await cluster.up();
+  for (const { name } of cluster.plan.nodes) {
+    expect(await cluster.sql(name, "select count(*)::int as rows from kept", "app")).toEqual([{ rows: 1000 }]);
+  }
+});

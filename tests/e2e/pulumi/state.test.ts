@@ -1,0 +1,139 @@
+import { execFile, spawnSync } from "node:child_process";
+import { appendFileSync, cpSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { hostname } from "node:os";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
+import { projectDir } from "../../../src/toolchain/project.ts";
+import { startCluster, type TestCluster } from "../../support/cluster.ts";
+import { environmentOfCopy } from "../../support/environment.ts";
+import { requireRoot } from "../../support/hosts.ts";
+import { MockEngine } from "../../support/mockEngine.ts";
+
+/** One cluster, seen from other places: another Engine, another checkout, a container; and by a Pulumi that has forgotten. */
+let cluster: TestCluster;
+beforeAll(async () => {
+  cluster = await startCluster("async", { nodes: [{ name: "pg-1" }, { name: "pg-2" }] });
+});
+afterAll(() => cluster?.[Symbol.asyncDispose]());
+afterEach(() => vi.unstubAllEnvs());
+
+const unchanged = /nothing changes: \d+ resources stay as they are/;
+
+/** The product's command in a checkout, behind another one such as `unshare`. */
+function from(directory: string, before: readonly string[], args: readonly string[], variables = {}) {
+  const [command, ...rest] = [...before, process.execPath, "src/commands/main.ts", ...args, "--stack", cluster.name];
+  const env = { ...environmentOfCopy(), ...variables };
+  const { status, stdout, stderr } = spawnSync(command!, rest, { cwd: directory, env, encoding: "utf8" });
+  return { status, printed: `${stdout}${stderr}` };
+}
+
+test("every command refuses another Engine, and changes nothing there or here", async () => {
+  await using engine = await MockEngine.start({ "GET /info": { ID: "ANOTHER", Name: "laptop" } });
+  vi.stubEnv("DOCKER_HOST", engine.host);
+  for (const [verb, ...options] of [
+    ["status"],
+    ["verify"],
+    ["preview"],
+    ["env"],
+    ["up", "--yes"],
+    ["destroy", "--yes"],
+  ]) {
+    const { exitCode, stdout, stderr } = await cluster.try(verb!, ...options);
+    expect([verb, exitCode]).toEqual([verb, verb === "status" ? 2 : 1]);
+    expect(`${stdout}${stderr}`).toMatch(/on another Docker Engine[\s\S]*ANOTHER \(laptop\), chosen by DOCKER_HOST/);
+  }
+  expect(engine.asked.filter((asked) => !asked.startsWith("GET "))).toEqual([]);
+  vi.unstubAllEnvs();
+  expect((await cluster.run("preview")).stdout).toMatch(unchanged);
+});
+
+test("another checkout with the same state sees no change, and its connection string works", () => {
+  const other = `${cluster.directory}-other`;
+  cpSync(cluster.directory, other, { recursive: true, filter: (path) => !/(node_modules|\/\.[^/]+)$/.test(path) });
+  symlinkSync(join(projectDir, "node_modules"), join(other, "node_modules"));
+  try {
+    const shared = {
+      PULUMI_BACKEND_URL: `file://${cluster.directory}/.pulumi-state?metadata=skip`,
+      PULUMI_CONFIG_PASSPHRASE_FILE: join(cluster.directory, ".postgres-cluster/passphrase"),
+    };
+    expect(from(other, [], ["preview"], shared).printed).toMatch(unchanged);
+    expect(from(other, [], ["load", "--rows", "10"], shared).status).toBe(0);
+  } finally {
+    rmSync(other, { recursive: true });
+  }
+});
+
+test("its connection string names a certificate that is there, from whatever folder it is used", async () => {
+  const address = await cluster.pulumi("stack", "output", "connectionString", "--show-secrets");
+  const [, file] = /sslrootcert=(\/.+)$/.exec(address.trim())!;
+  expect(readFileSync(decodeURIComponent(file!), "utf8")).toContain("BEGIN CERTIFICATE");
+});
+
+const withLoopback = ["sh", "-c", 'ip link set lo up; exec "$@"', "sh"];
+test("a program in a network of its own is told why it does not get in", () => {
+  requireRoot();
+  const { status, printed } = from(cluster.directory, ["unshare", "--net", ...withLoopback], ["status"]);
+  expect(status).toBe(2);
+  expect(printed).toMatch(
+    /runs in a network of its own, and can't reach the Docker host's 127.0.0.1: run it on the host/,
+  );
+});
+
+test("a container does not release the lock of a run that it can't see", () => {
+  requireRoot();
+  const locks = join(cluster.directory, ".pulumi-state/.pulumi/locks/organization/postgres-cluster", cluster.name);
+  const lock = { pid: 4_194_303, username: "ann", hostname: hostname(), timestamp: new Date().toISOString() };
+  mkdirSync(locks, { recursive: true });
+  writeFileSync(join(locks, "test.json"), JSON.stringify(lock));
+  const inside = ["unshare", "--pid", "--fork", "--mount-proc"];
+  expect(from(cluster.directory, inside, ["up", "--yes"]).printed).toMatch(
+    /is being changed by process 4194303 of ann@/,
+  );
+  expect(from(cluster.directory, [], ["up", "--yes"]).printed).toMatch(
+    /was killed \(process 4194303\): releasing its lock/,
+  );
+});
+
+test("after a refresh by Pulumi, commands read its state", async () => {
+  await cluster.pulumi("refresh", "--yes");
+  expect((await cluster.run("verify")).stdout).toContain("no fault");
+});
+
+test("a refresh by Pulumi on another Engine takes all for gone: up makes it anew, with the same passwords", async () => {
+  const login = await cluster.connectionString();
+  await using engine = await MockEngine.start({});
+  const script = `eval "$("$0" src/commands/main.ts env --stack "$1")"; DOCKER_HOST="$2" pulumi refresh --yes --stack "$1"`;
+  const options = { cwd: cluster.directory, env: environmentOfCopy() };
+  await promisify(execFile)("bash", ["-ec", script, process.execPath, cluster.name, engine.host], options);
+  expect((await cluster.up()).stderr).toMatch(/Removing the container \S+-pg-1, which Pulumi does not know/);
+  expect(await cluster.connectionString()).toBe(login);
+  expect((await cluster.run("preview")).stdout).toMatch(unchanged);
+});
+
+test("a proxy that Pulumi has forgotten is made anew", async () => {
+  const state = JSON.parse(await cluster.pulumi("stack", "export"));
+  const { urn } = state.deployment.resources.find((each: { urn: string }) => each.urn.endsWith("::proxy"));
+  await cluster.pulumi("state", "delete", urn, "--target-dependents", "--yes");
+  expect((await cluster.up()).stderr).toMatch(/Removing the container \S+-proxy, which Pulumi does not know/);
+  expect((await cluster.run("preview")).stdout).toMatch(unchanged);
+});
+
+test("an edit is applied, however long the last report was", async () => {
+  const state = JSON.parse(await cluster.pulumi("stack", "export"));
+  const hook = state.deployment.resources.find(({ urn }: { urn: string }) => urn.endsWith("::convergence"));
+  hook.outputs.stderr = "all rows are equal\n".repeat(20_000); // Linux allows 128 KiB in a variable
+  const file = join(cluster.directory, "state.json");
+  writeFileSync(file, JSON.stringify(state));
+  await cluster.pulumi("stack", "import", "--file", file);
+  cluster.configure({ parameters: { work_mem: "8MB" } });
+  await cluster.up();
+  expect(await cluster.sql("pg-1", "show work_mem")).toEqual([{ work_mem: "8MB" }]);
+});
+
+test("a preview says what another image costs, and shows no mark of Pulumi's for what is not known yet", async () => {
+  appendFileSync(join(cluster.directory, "src/image/sessions.lua"), "-- a comment\n");
+  const { stdout } = await cluster.run("preview");
+  expect(stdout).toMatch(/: clients are cut off once; 2 nodes replaced one by one/);
+  expect(stdout).not.toContain("04da6b54");
+});

@@ -1,0 +1,60 @@
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { stackConfigPath } from "../../../src/core/spec.ts";
+import { Container } from "../../../src/place/container.ts";
+import { withConnection } from "../../../src/place/sql.ts";
+import { startCluster } from "../../support/cluster.ts";
+import { until } from "../../support/until.ts";
+
+/** As a job does that sends mails. */
+const mails = "/run/postgresql/mails";
+
+test("jobs and subscriptions belong to the original: no copy has them run, until somebody wants that", async () => {
+  await using cluster = await startCluster("async", {
+    nodes: [{ name: "pg-1" }],
+    databases: [{ name: "app", extensions: ["pg_cron"] }],
+  });
+  const copy = `${cluster.name}-back`;
+  const send = `copy (select now()) to program 'cat >> ${mails}'`;
+  await cluster.sql("pg-1", `select cron.schedule('mail', '1 second', $$${send}$$)`, "app");
+  await cluster.sql("pg-1", "create database source");
+  await cluster.sql(
+    "pg-1",
+    "create table public.t (id int primary key); create publication p for table public.t",
+    "source",
+  );
+  await cluster.sql("pg-1", "select pg_create_logical_replication_slot('s', 'pgoutput')", "source");
+  await cluster.sql("pg-1", "create table public.t (id int primary key)", "app");
+  const subscribe = "create subscription s connection 'dbname=source' publication p with (create_slot = false)";
+  await cluster.sql("pg-1", subscribe, "app");
+
+  const sent = (name: string) =>
+    new Container(name).exec(["cat", mails]).then(({ stdout }) => stdout.split("\n").length - 1);
+  const awaitMail = async (name: string) => {
+    const before = await sent(name);
+    await until(async () => (await sent(name)) > before || undefined, {
+      timeout: 60_000,
+      onTimeout: () => new Error(`${name}: the job does not run`),
+    });
+  };
+  await awaitMail(`${cluster.name}-pg-1`);
+  await cluster.run("backup");
+  expect(await sent(`${cluster.name}-backup`)).toBe(0);
+
+  const { stderr } = await cluster.run("restore", "--as", copy);
+  expect(stderr).toMatch(/jobs wait until `cron.launch_active_jobs` is removed there/);
+  const inCopy = async (statement: string) =>
+    (await withConnection(new Container(`${copy}-pg-1`), (client) => client.query(statement), "app")).rows;
+  expect(await inCopy("select jobname from cron.job")).toEqual([{ jobname: "mail" }]);
+  expect(await inCopy("select subname from pg_subscription")).toEqual([]);
+  await inCopy("select pg_sleep(3)"); // the job would run each second
+  expect(await sent(`${copy}-pg-1`)).toBe(0);
+
+  const file = join(cluster.directory, stackConfigPath(copy));
+  writeFileSync(file, readFileSync(file, "utf8").replace(/.*cron\.launch_active_jobs.*\n/, ""));
+  await cluster.run("up", "--stack", copy, "--yes");
+  await awaitMail(`${copy}-pg-1`);
+  await awaitMail(`${cluster.name}-pg-1`);
+  await cluster.run("destroy", "--stack", copy, "--yes", "--delete-data");
+});

@@ -1,0 +1,97 @@
+import pg from "pg";
+import { expect, test } from "vitest";
+import { readMeasures } from "../../../src/health/measures.ts";
+import { startCluster } from "../../support/cluster.ts";
+import { until } from "../../support/until.ts";
+
+test("a consumer that is away keeps its slot, whichever node takes over", async () => {
+  const nodes = [{ name: "pg-1" }, { name: "pg-2" }];
+  await using cluster = await startCluster("async", { nodes, slots: [{ name: "nightly", plugin: "test_decoding" }] });
+  const eventually = <T>(what: string, look: () => Promise<T | undefined>) =>
+    until(() => look().catch(() => undefined), { timeout: 120_000, onTimeout: () => new Error(`never: ${what}`) });
+  const awaitCopy = (node: string) =>
+    eventually(`${node} has a copy`, async () => {
+      const copy = "select from pg_replication_slots where synced and not temporary and pg_is_in_recovery()";
+      return (await cluster.sql(node, copy))[0];
+    });
+  const expected: { data: string }[] = [];
+  /** Leaves the slot behind in the catalog, and by a WAL file. */
+  const write = async () => {
+    const [primary, id] = [await cluster.primary(), expected.length];
+    for (const statement of [
+      `create table t${id} (id int); insert into t${id} values (${id})`,
+      `drop table t${id}`,
+      "vacuum",
+      "select pg_switch_wal()",
+      "checkpoint",
+    ]) {
+      await cluster.sql(primary, statement, "app");
+    }
+    expected.push({ data: `table public.t${id}: INSERT: id[integer]:${id}` });
+    const behind = "select from pg_stat_replication where replay_lsn < pg_current_wal_flush_lsn()";
+    await eventually("all is replayed", async () => (await cluster.sql(primary, behind)).length === 0 || undefined);
+    return primary;
+  };
+
+  // In the second failover, the former primary is the only candidate.
+  for (const _ of nodes) {
+    const primary = await write();
+    await cluster.container(primary).handle.kill();
+    await eventually("another node is the primary", () => cluster.primary());
+    await cluster.container(primary).handle.start();
+    await awaitCopy(primary);
+  }
+
+  // A rolling update that begins with the primary makes each node the primary once.
+  if ((await write()) !== "pg-1") await cluster.run("switchover", "--to", "pg-1");
+  cluster.configure({ resources: { shmSize: "128MB" } });
+  await cluster.up();
+
+  // The base backup of a new node lacks the slot's WAL.
+  await write();
+  cluster.configure({ nodes: [...nodes, { name: "pg-3" }], baseBackup: { maxRate: "1GB" } });
+  await cluster.up();
+  await awaitCopy("pg-3");
+  await cluster.run("switchover", "--to", "pg-3");
+
+  const changes = "select data from pg_logical_slot_get_changes('nightly', null, null) where data like '%INSERT%'";
+  expect(await cluster.sql("pg-3", changes, "app")).toEqual(expected);
+});
+
+test("a consumer acknowledges no commit, and one that takes all WAL senders is named", async () => {
+  await using cluster = await startCluster("quorum", {
+    nodes: [{ name: "pg-1" }, { name: "pg-2" }],
+    roles: [{ name: "cdc", access: "replicate" }],
+    parameters: { max_wal_senders: 6 },
+  });
+  const primary = await cluster.primary();
+  const other = primary === "pg-1" ? "pg-2" : "pg-1";
+  const standby = cluster.container(other).handle;
+  const awaitRow = (query: string) =>
+    expect.poll(() => cluster.sql(primary, query), { timeout: 60_000, interval: 500 }).toHaveLength(1);
+
+  await cluster.shell(primary, "pg_recvlogical -d app -S own --create-slot");
+  await cluster.shell(primary, "pg_recvlogical -d app -S own --start -s 1 -F 1 -f - &> /dev/null &");
+  await standby.stop();
+  const written = cluster.sql(primary, "create table orders (id int)", "app");
+  await awaitRow(`select where current_setting('synchronous_standby_names') !~ '^ANY 1 \\("pg-."\\)$'`);
+  await awaitRow("select from pg_stat_replication where sync_state = 'async' and flush_lsn = pg_current_wal_lsn()");
+  await awaitRow("select from pg_stat_activity where wait_event = 'SyncRep'");
+  await standby.start();
+  await written;
+
+  const { cdc } = JSON.parse(await cluster.pulumi("stack", "output", "connectionStrings", "--show-secrets", "--json"));
+  const connectionString = `${cdc}&replication=database&application_name=${other}`;
+  const left = Array.from({ length: 4 }, () => new pg.Client({ connectionString }));
+  try {
+    await Promise.all(left.map((client) => client.connect()));
+    await expect
+      .poll(async () => (await cluster.try("status")).stdout, { timeout: 60_000, interval: 1_000 })
+      .toMatch(/degraded.*100 % of `max_wal_senders` are in use, and cdc has several/s);
+    // Whatever they call themselves, they are no standbys.
+    const measures = (await readMeasures(cluster.plan))[primary]!;
+    expect(measures.filter(({ name }) => name === "replication_lag_bytes")).toHaveLength(1);
+  } finally {
+    await Promise.all(left.map((client) => client.end()));
+  }
+});

@@ -1,0 +1,49 @@
+import Docker from "dockerode";
+import { describe, expect, test } from "vitest";
+import { formerVersion, versions } from "../../../src/core/postgres/versions.ts";
+import { buildImage, imageOf } from "../../../src/place/buildImage.ts";
+import { ThrowAwayContainer } from "../../../src/place/throwAway.ts";
+import { ensureBaseImage } from "../../../src/toolchain/baseImage.ts";
+import { createProgress } from "../../../src/toolchain/run.ts";
+import { doMainJob, drillUpgrade } from "../../support/mainJob.ts";
+import { provideDebian } from "../../support/newerDebian.ts";
+
+/** What the check of a stack file knows, asked in the image. Extensions' parameters have a dot in their names. */
+const catalogue = `select json_build_object(
+  'version', split_part(current_setting('server_version'), ' ', 1),
+  'extensions', (select json_agg(name order by name collate "C") from pg_available_extensions),
+  'parameters', (select json_agg(json_strip_nulls(json_build_object('name', name, 'vartype', vartype, 'context', context,
+      'boot', boot_val, 'unit', unit, 'min', min_val, 'max', max_val, 'enumvals', enumvals)) order by name collate "C")
+    from pg_settings where name not like '%.%'))`;
+
+/** One entry a line, so that a diff shows what a new version brings. */
+const listed = (name: string, entries: readonly unknown[]) =>
+  `  "${name}": [\n${entries.map((each) => `    ${JSON.stringify(each)}`).join(",\n")}\n  ]`;
+
+describe.each(versions)("PostgreSQL %i", (version) => {
+  test("what it says of itself is what stack files are checked with: `vitest --update` writes that down", async () => {
+    await provideDebian(version);
+    await ensureBaseImage(createProgress());
+    const image = imageOf({ stack: "catalogue", postgres: version });
+    await buildImage(new Docker(), image, () => {});
+    await using errand = await ThrowAwayContainer.start({ stack: "catalogue", purpose: "ask", image: image.name });
+    const said = await errand.container.run(["bash", "-ec", script], catalogue);
+    const { version: minor, extensions, parameters } = JSON.parse(said);
+    // Minor releases come every few months, and nothing depends on their number.
+    const text = `{\n  "released": ${/^[\d.]+$/.test(minor)},\n${listed("extensions", extensions)},\n${listed("parameters", parameters)}\n}\n`;
+    await expect(text).toMatchFileSnapshot(`../../../src/core/postgres/${version}.json`);
+  });
+
+  // The other tests use that version.
+  if (version !== formerVersion) test("the main job", () => doMainJob(version));
+});
+
+// The smoke test upgrades from the oldest version.
+test.each(versions.slice(1, -1))(
+  "a drill moves the writes from PostgreSQL %i to the next version, and back",
+  drillUpgrade,
+);
+
+const script = `cp -a /usr/local/share/trial /tmp
+pg_ctl start --silent --wait -D /tmp/trial -l /tmp/log -o "-c listen_addresses= -c unix_socket_directories=/tmp" >&2
+psql -h /tmp -XAt`;

@@ -1,0 +1,64 @@
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { readBackups, type ScopeBackups } from "../../src/backups/readBackups.ts";
+import { Container } from "../../src/place/container.ts";
+import { withConnection } from "../../src/place/sql.ts";
+import { startCluster, type TestCluster } from "../support/cluster.ts";
+import { until } from "../support/until.ts";
+
+/** Somebody drops a table; the rows come back from a backup, first beside the cluster, then in its place. */
+let cluster: TestCluster;
+let moment: string;
+beforeAll(async () => {
+  cluster = await startCluster("quorum", { nodes: [{ name: "pg-1" }, { name: "pg-2" }] });
+  const primary = await cluster.primary();
+  await cluster.sql(
+    primary,
+    "create table orders as select g as id, md5(g::text) from generate_series(1, 5000) g",
+    "app",
+  );
+});
+afterAll(() => cluster?.[Symbol.asyncDispose]());
+
+const count = "select count(*)::int as rows from public.orders";
+
+test("a backup is proven by restoring it", async () => {
+  // The first one begins by itself. Whoever asks before that gets that one.
+  const first = async () => (await readBackups(cluster.plan))[0]!.backups[0];
+  await until(first, { timeout: 120_000, onTimeout: () => new Error("no backup begins by itself") });
+  const { stdout, stderr } = await cluster.run("backup");
+  expect(stdout).toBe("");
+  const [found]: [ScopeBackups] = JSON.parse((await cluster.run("backups", "--json")).stdout);
+  const log = await cluster.container("backup").logSince(0);
+  expect(
+    found.backups.map(({ kind }) => kind),
+    `${stderr}\n${log}`,
+  ).toEqual(["full", "differential"]);
+  expect(found.backups.at(-1)!.proof!.rows).toBeGreaterThanOrEqual(5000);
+  const { findings } = await cluster.verify();
+  const about = findings.filter(({ check }) => check === "backup" || check === "archive");
+  expect(about.map(({ ok }) => ok)).toEqual([true, true]);
+});
+
+test("a new stack has what was there before a table was dropped", async () => {
+  await cluster.sql(await cluster.primary(), "insert into orders values (0, 'after the backup')", "app");
+  const [row] = await cluster.sql<{ now: string }>(await cluster.primary(), "select clock_timestamp()::text as now");
+  moment = row!.now;
+  await cluster.sql(await cluster.primary(), "drop table orders", "app");
+  const { stdout } = await cluster.run("restore", "--as", `${cluster.name}-back`, "--to", moment);
+  expect(stdout).toMatch(/verified/i);
+  const restored = new Container(`${cluster.name}-back-pg-1`);
+  const { rows } = await withConnection(restored, (client) => client.query(count), "app");
+  expect(rows).toEqual([{ rows: 5001 }]);
+  await expect(cluster.sql(await cluster.primary(), count, "app")).rejects.toThrow(/does not exist/);
+});
+
+test("the cluster goes back to that moment, with the same address and passwords, and its later data is kept", async () => {
+  const address = await cluster.connectionString();
+  await cluster.run("restore", "--in-place", "--yes", "--to", moment);
+  const primary = await cluster.primary();
+  expect(await cluster.sql(primary, count, "app")).toEqual([{ rows: 5001 }]);
+  expect(await cluster.connectionString()).toBe(address);
+  expect(await cluster.shell(primary, "ls /var/lib/postgresql")).toMatch(/^before-/m);
+  // The archive goes on, on the new timeline.
+  await cluster.run("backup");
+});

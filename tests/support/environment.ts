@@ -1,0 +1,13 @@
+import { join } from "node:path";
+import { projectDir } from "../../src/toolchain/project.ts";
+
+/** For a command in a copy of this checkout: it chooses its own backend and passphrase, and takes this checkout's Pulumi. */
+export function environmentOfCopy(): NodeJS.ProcessEnv {
+  const { PULUMI_BACKEND_URL, PULUMI_CONFIG_PASSPHRASE_FILE, PULUMI_CONFIG_PASSPHRASE, ...env } = process.env;
+  return {
+    ...env,
+    PULUMI_HOME: env.PULUMI_HOME ?? join(projectDir, ".pulumi-home"),
+    // Whoever runs the tests may be logged in to a backend that matters.
+    PULUMI_CREDENTIALS_PATH: join(projectDir, "node_modules", ".cache", "no-login"),
+  };
+}

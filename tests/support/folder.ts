@@ -1,0 +1,69 @@
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { expect } from "vitest";
+import { projectDir } from "../../src/toolchain/project.ts";
+import { freePorts } from "./cluster.ts";
+
+/** An empty folder, and a name with which everything begins that is made from there. */
+export class Folder implements AsyncDisposable {
+  readonly name = `itp${Math.random().toString(36).slice(2, 8)}`;
+  readonly path = mkdtempSync(join(tmpdir(), `postgres-cluster-${this.name}-`));
+  private readonly reaper = spawn(process.execPath, [join(import.meta.dirname, "reaper.ts"), this.name, this.path], {
+    detached: true,
+    stdio: ["pipe", "ignore", "inherit"],
+  });
+
+  /** In a shell of somebody who knows nothing of this checkout. */
+  async shell(script: string): Promise<string> {
+    const PATH = process.env.PATH!.split(":").filter((folder) => !folder.startsWith(projectDir));
+    const { HOME, DOCKER_HOST, PULUMI_CREDENTIALS_PATH } = process.env;
+    const env = { HOME, PULUMI_CREDENTIALS_PATH, ...(DOCKER_HOST && { DOCKER_HOST }), PATH: PATH.join(":") };
+    const options = { cwd: this.path, env, maxBuffer: 2 ** 26 };
+    try {
+      return (await promisify(execFile)("bash", ["-ec", script], options)).stdout;
+    } catch (error) {
+      const { message, stdout, stderr } = error as Error & { stdout: string; stderr: string };
+      throw new Error(`${message}\n${stdout}\n${stderr}`);
+    }
+  }
+
+  /** What a script that must fail has printed. */
+  refusal(script: string): Promise<string> {
+    return this.shell(script).then(
+      (said) => Promise.reject(new Error(`${script} did not fail:\n${said}`)),
+      ({ message }: Error) => message,
+    );
+  }
+
+  write(files: Readonly<Record<string, string | object>>): void {
+    for (const [name, text] of Object.entries(files)) {
+      writeFileSync(join(this.path, name), typeof text === "string" ? text : JSON.stringify(text));
+    }
+  }
+
+  edit(file: string, ...changes: readonly (readonly [from: string, to: string])[]): void {
+    const path = join(this.path, file);
+    let text = readFileSync(path, "utf8");
+    for (const [from, to] of changes) {
+      expect(text).toContain(from);
+      text = text.replaceAll(from, to);
+    }
+    writeFileSync(path, text);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.reaper.stdin.end();
+    const [code] = await once(this.reaper, "exit");
+    if (code !== 0) throw new Error(`something of ${this.name} is left behind`);
+  }
+}
+
+/** Other tests run at the same time, so the port that `init` has found free may not stay so. */
+export async function choosePort(folder: Folder, project: string): Promise<void> {
+  const file = `${project}/configs/Pulumi.${folder.name}.yaml`;
+  await folder.shell(`sed -i -e 's/:port: [0-9]*/:port: ${await freePorts()}/' -e /pg-3/d ${file}`);
+}

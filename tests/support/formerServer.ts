@@ -1,0 +1,65 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import Docker from "dockerode";
+import pg from "pg";
+import { Container, isStatus } from "../../src/place/container.ts";
+import { hostMirrors } from "../../src/toolchain/baseImage.ts";
+import { runCommand } from "../../src/toolchain/run.ts";
+import { freePorts, type TestCluster } from "./cluster.ts";
+import { until } from "./until.ts";
+
+const folder = join(import.meta.dirname, "formerPostgres");
+export const formerImage = "postgres:15";
+export const formerPassword = "p@ss:/%w d";
+
+/** What a user has before he comes: `postgres:15` in a container, with the database and the superuser `shop`. */
+export interface FormerServer {
+  readonly container: Container;
+  readonly volume: string;
+  /** As he types it. */
+  readonly address: string;
+  readonly connect: () => Promise<pg.Client>;
+}
+
+/** It is removed with the cluster. */
+export async function startFormerServer(cluster: TestCluster, ...options: readonly string[]): Promise<FormerServer> {
+  const engine = new Docker();
+  await ensureImage(engine);
+  const port = await freePorts();
+  const [name, volume] = [`${cluster.name}-former-${port}`, `${cluster.name}-former-${port}`];
+  const handle = await engine.createContainer({
+    name,
+    Image: formerImage,
+    Cmd: ["postgres", ...options],
+    Env: ["POSTGRES_USER=shop", `POSTGRES_PASSWORD=${formerPassword}`],
+    HostConfig: {
+      PortBindings: { "5432/tcp": [{ HostIp: "127.0.0.1", HostPort: `${port}` }] },
+      Binds: [`${volume}:/var/lib/postgresql/data`],
+    },
+    ExposedPorts: { "5432/tcp": {} },
+  });
+  await handle.start();
+  const address = `postgres://shop:${encodeURIComponent(formerPassword)}@127.0.0.1:${port}/shop`;
+  const connect = async () => {
+    const client = new pg.Client({ connectionString: address });
+    client.on("error", () => {}); // it is cut off at the end
+    await client.connect();
+    return client;
+  };
+  const client = await until(() => connect().catch(() => undefined), {
+    timeout: 60_000,
+    onTimeout: () => new Error("the former server does not start"),
+  });
+  await client.query(readFileSync(join(folder, "shop.sql"), "utf8"));
+  await client.end();
+  return { container: new Container(name), volume, address, connect };
+}
+
+async function ensureImage(engine: Docker): Promise<void> {
+  try {
+    await engine.getImage(formerImage).inspect();
+  } catch (error) {
+    if (!isStatus(error, 404)) throw error;
+    await runCommand("sh", [join(folder, "build.sh"), hostMirrors().archive]);
+  }
+}

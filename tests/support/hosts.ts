@@ -1,0 +1,191 @@
+import { execFileSync, spawn } from "node:child_process";
+import { mkdtempSync, openSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { homedir } from "node:os";
+import { join } from "node:path";
+import { engineAt } from "../../src/place/engineAt.ts";
+import { unpackNewestEngine } from "./newestEngine.ts";
+import { until } from "./until.ts";
+
+/** Throws where namespaces can't be made: a test that is skipped instead would go unnoticed. */
+export function requireRoot(): void {
+  if (process.getuid?.() !== 0)
+    throw new Error("This test makes network namespaces, which needs root. Run it with sudo.");
+}
+
+const run = (command: string, ...args: readonly string[]) => execFileSync(command, args, { stdio: "pipe" }).toString();
+const client = 250;
+
+/**
+ * Several Docker hosts on one machine: each is a set of namespaces with an Engine of its own. A bridge in a further namespace joins
+ * them, so that neither the machine's network nor its Engine is touched. Their folder outlives a `kill`, as a disk does. They end
+ * with this process, however it ends: their first process reads from it.
+ */
+export class Hosts implements Disposable {
+  private readonly folder = mkdtempSync(join(homedir(), ".hosts-"));
+  private readonly name = this.folder.slice(-6).toLowerCase();
+  private readonly first = new Map<number, number>();
+  /** Pairs of hosts, as `from to`, between which no packet passes. */
+  private readonly blocked = new Set<string>();
+  private net = "10.92.0";
+  private readonly newest: readonly number[];
+
+  private constructor(newest: readonly number[]) {
+    this.newest = newest;
+  }
+
+  /** `newest`: the hosts that have Debian's newest Engine with containerd's image store. The others have this machine's Engine. */
+  static async start(count: number, { newest = [] }: { readonly newest?: readonly number[] } = {}): Promise<Hosts> {
+    requireRoot();
+    const hosts = new Hosts(newest);
+    try {
+      if (newest.length > 0) await unpackNewestEngine(hosts.folder);
+      run("ip", "netns", "add", hosts.netns("switch"));
+      run("ip", "-n", hosts.netns("switch"), "link", "add", "br0", "type", "bridge", "forward_delay", "0");
+      run("ip", "-n", hosts.netns("switch"), "link", "set", "br0", "up");
+      hosts.plugIn(client);
+      await Promise.all(Array.from({ length: count }, (_, index) => hosts.boot(index + 1)));
+      return hosts;
+    } catch (error) {
+      hosts[Symbol.dispose]();
+      throw error;
+    }
+  }
+
+  address = (host: number): string => `${this.net}.${host}`;
+  docker = (host: number): string => `unix://${this.folder}/${host}.sock`;
+
+  /** What comes before a command so that it runs on another machine of that network, with the files of this one. */
+  get fromOutside(): readonly string[] {
+    return this.from(client);
+  }
+
+  /** The same for one of the hosts. */
+  from = (host: number): readonly string[] => ["nsenter", `--net=/run/netns/${this.netns(host)}`];
+
+  /** Turns it on: its disk is as it was, everything else is new. */
+  async boot(host: number): Promise<void> {
+    this.plugIn(host);
+    for (const [from, to] of [...this.blocked].map((pair) => pair.split(" ").map(Number))) {
+      if (from === host) this.blackhole(host, to!, "add");
+    }
+    const socket = `${this.folder}/${host}.sock`;
+    rmSync(socket, { force: true });
+    const log = openSync(`${this.folder}/${host}.log`, "a");
+    // Since Engine 29, containers get systemd's soft limit of 1,024 open files.
+    const dockerd = this.newest.includes(host)
+      ? "PATH=/run/engine:$PATH dockerd --config-file /run/engine/daemon.json --default-ulimit nofile=1024:$(ulimit -Hn)"
+      : `dockerd${this.newest.length > 0 ? " --storage-driver overlay2" : ""}`; // beside the newest, the classic store;
+    const script = `mount -t tmpfs tmpfs /run
+      ln -s ${this.folder}/engine /run/engine
+      ${dockerd} --data-root ${this.folder}/${host} --exec-root /run/docker --pidfile /run/docker.pid -H unix://${socket} --cgroup-parent /${this.name}-${host} &
+      cat > /dev/null`;
+    const spaces = [
+      "unshare",
+      "--uts",
+      "--pid",
+      "--fork",
+      "--kill-child",
+      "--mount",
+      "--propagation",
+      "slave",
+      "--mount-proc",
+    ];
+    const args = [`--net=/run/netns/${this.netns(host)}`, ...spaces, "bash", "-c", script];
+    const init = spawn("nsenter", args, { detached: true, stdio: ["pipe", log, log] });
+    init.unref();
+    this.first.set(host, init.pid!);
+    const answers = () =>
+      engineAt(this.docker(host))
+        .ping()
+        .then(
+          () => true,
+          () => undefined,
+        );
+    const onTimeout = () => new Error(readFileSync(`${this.folder}/${host}.log`, "utf8").slice(-2000));
+    await until(answers, { timeout: 60_000, onTimeout });
+  }
+
+  /** The power fails: its link is down first, or the kernel would tell others that connections have ended. */
+  kill(host: number): void {
+    run("ip", "-n", this.netns("switch"), "link", "set", `h${host}`, "down");
+    this.end(host);
+    run("ip", "netns", "del", this.netns(host));
+    // Its other end may be gone with the namespace.
+    unlessGone(() => run("ip", "-n", this.netns("switch"), "link", "del", `h${host}`));
+  }
+
+  /** While it is off. */
+  replaceDisk(host: number): void {
+    rmSync(`${this.folder}/${host}`, { recursive: true });
+  }
+
+  /** Its Engine answers nobody any more, or does again. What runs there goes on. */
+  engine(host: number, state: "away" | "there"): void {
+    const socket = `${this.folder}/${host}.sock`;
+    const [from, to] = state === "away" ? [socket, `${socket}.away`] : [`${socket}.away`, socket];
+    renameSync(from, to);
+  }
+
+  /** Takes its cable out, or puts it back in. */
+  cable(host: number, state: "down" | "up"): void {
+    run("ip", "-n", this.netns("switch"), "link", "set", `h${host}`, state);
+  }
+
+  /** All of them get addresses of another network while they run. */
+  moveTo(net: string): void {
+    this.net = net;
+    for (const host of [client, ...this.first.keys()]) {
+      run("ip", "-n", this.netns(host), "addr", "flush", "dev", "eth0");
+      run("ip", "-n", this.netns(host), "addr", "add", `${this.address(host)}/24`, "dev", "eth0");
+    }
+  }
+
+  /** What one host sends to another one arrives no longer, or does again. */
+  way(from: number, to: number, state: "down" | "up"): void {
+    if (state === "down") this.blocked.add(`${from} ${to}`);
+    else this.blocked.delete(`${from} ${to}`);
+    if (this.first.has(from)) this.blackhole(from, to, state === "down" ? "add" : "del");
+  }
+
+  [Symbol.dispose](): void {
+    for (const host of this.first.keys()) this.end(host);
+    const all = run("ip", "netns", "list").match(new RegExp(`^hosts-${this.name}-\\w+`, "gm")) ?? [];
+    for (const netns of all) run("ip", "netns", "del", netns);
+    rmSync(this.folder, { recursive: true, force: true });
+  }
+
+  private netns = (name: string | number): string => `hosts-${this.name}-${name}`;
+
+  private blackhole(from: number, to: number, action: "add" | "del"): void {
+    run("ip", "-n", this.netns(from), "route", action, "blackhole", this.address(to));
+  }
+
+  private end(host: number): void {
+    const pid = this.first.get(host);
+    if (pid === undefined) return;
+    this.first.delete(host);
+    unlessGone(() => process.kill(-pid, "SIGKILL")); // `unshare --kill-child` takes the rest with it
+    const groups = run("find", "/sys/fs/cgroup", "-type", "d", "-name", `${this.name}-${host}`)
+      .split("\n")
+      .filter(Boolean);
+    for (const group of groups)
+      unlessGone(() => run("find", group, "-depth", "-type", "d", "-exec", "rmdir", "{}", "+"));
+  }
+
+  private plugIn(host: number): void {
+    const [own, bridge] = [this.netns(host), this.netns("switch")];
+    run("ip", "netns", "add", own);
+    const peer = ["type", "veth", "peer", "name", "eth0", "netns", own];
+    run("ip", "link", "add", `h${host}`, "netns", bridge, ...peer);
+    run("ip", "-n", bridge, "link", "set", `h${host}`, "master", "br0", "up");
+    run("ip", "-n", own, "addr", "add", `${this.address(host)}/24`, "dev", "eth0");
+    for (const link of ["lo", "eth0"]) run("ip", "-n", own, "link", "set", link, "up");
+  }
+}
+
+/** What is gone already need not be ended. */
+function unlessGone(work: () => unknown): void {
+  try {
+    work();
+  } catch {}
+}

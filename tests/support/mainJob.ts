@@ -1,0 +1,37 @@
+import { expect } from "vitest";
+import type { DrillResult } from "../../src/drill/drill.ts";
+import type { Account } from "../../src/drill/witness.ts";
+import { freePorts, startCluster } from "./cluster.ts";
+import { provideDebian } from "./newerDebian.ts";
+
+/** With a version of PostgreSQL: a cluster that is proven, loses its primary under load, and nothing that was acknowledged. */
+export async function doMainJob(version: number): Promise<void> {
+  await provideDebian(version);
+  await using cluster = await startCluster("quorum", { postgres: version });
+  const asked = "select current_setting('server_version_num')::int / 10000 as version";
+  expect(await cluster.sql(await cluster.primary(), asked)).toEqual([{ version }]);
+  const { account }: DrillResult = JSON.parse((await cluster.run("drill", "--scenario", "kill", "--json")).stdout);
+  expect(account).toMatchObject({ ok: true, lost: [], unexpected: [] });
+  expect((await cluster.verify()).findings.filter(({ ok }) => !ok)).toEqual([]);
+}
+
+/** From a version to the next one and back, while clients of the pool write: they get no error, and lose no row. */
+export async function drillUpgrade(version: number): Promise<void> {
+  for (const each of [version, version + 1]) await provideDebian(each);
+  const config = {
+    postgres: version,
+    nodes: [{ name: "pg-1" }, { name: "pg-2" }],
+    pooling: { port: await freePorts() },
+  };
+  await using cluster = await startCluster("quorum", config);
+  const declared = cluster.plan;
+  const { stdout } = await cluster.run("drill", "--scenario", "upgrade", "--pooled", "--rate", "50", "--json");
+  const { lost, unexpected, errors, leaders }: Account = JSON.parse(stdout).account;
+  expect({ lost, unexpected, errors, terms: leaders.length }).toEqual({
+    lost: [],
+    unexpected: [],
+    errors: {},
+    terms: 3,
+  });
+  expect(cluster.plan).toEqual(declared);
+}

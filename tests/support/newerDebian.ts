@@ -1,0 +1,27 @@
+import { join } from "node:path";
+import Docker from "dockerode";
+import { formerVersion } from "../../src/core/postgres/versions.ts";
+import { baseImage, buildImage } from "../../src/place/buildImage.ts";
+import { imageId } from "../../src/place/images.ts";
+
+/** That of the next Debian. */
+const packaged = 18;
+
+/**
+ * Makes a version available where PostgreSQL's own repository is out of reach: this process's images then begin with a Debian that has
+ * it. With TEST_PGDG, they are built as for users.
+ */
+export async function provideDebian(version: number): Promise<void> {
+  if (version === formerVersion || process.env.TEST_PGDG) return;
+  process.env[`${baseImage}_${version}`] = await newerDebian(version);
+}
+
+/** Returns the name of the image. */
+export async function newerDebian(version = packaged): Promise<string> {
+  const engine = new Docker();
+  const name = `postgres-cluster-newer-debian${version > packaged ? `-${version}` : ""}`;
+  const buildArgs = { EXPERIMENTAL: version > packaged ? `${version}` : "" };
+  const build = { context: join(import.meta.dirname, "newerDebian"), buildArgs };
+  if ((await imageId(engine, name)) === undefined) await buildImage(engine, { name, build }, () => {});
+  return name;
+}

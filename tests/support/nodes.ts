@@ -1,0 +1,29 @@
+import type { TestCluster } from "./cluster.ts";
+import { until } from "./until.ts";
+
+/** What happens to repositories, and to clusters while they are backed up. */
+export const two = { nodes: [{ name: "pg-1" }, { name: "pg-2" }] };
+
+export const other = (node: string) => (node === "pg-1" ? "pg-2" : "pg-1");
+
+/** Until the proxy would send readers there. */
+export const follows = (cluster: TestCluster, node: string) =>
+  until(
+    async () => {
+      const asked = cluster.shell(node, "exec 3<>/dev/tcp/localhost/8009 && timeout 2 cat <&3");
+      return (await asked.catch(() => "")) === `standby ${node}` || undefined;
+    },
+    { timeout: 90_000, onTimeout: () => new Error(`${node} does not follow`) },
+  );
+
+export const leads = (cluster: TestCluster) =>
+  until(() => cluster.primary().catch(() => undefined), {
+    timeout: 60_000,
+    onTimeout: () => new Error("no node leads"),
+  });
+
+export const soon = (what: string, holds: () => Promise<unknown>) =>
+  until(async () => (await holds()) || undefined, {
+    timeout: 150_000,
+    onTimeout: () => new Error(`waited in vain until ${what}`),
+  });

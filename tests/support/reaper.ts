@@ -1,0 +1,45 @@
+import { rmSync } from "node:fs";
+import { createInterface } from "node:readline";
+import Docker from "dockerode";
+import { remove } from "../../src/place/throwAway.ts";
+import { until } from "../../src/place/until.ts";
+
+/**
+ * Removes everything of a test's cluster when the test is done with it, or has died: its standard input is a pipe that
+ * ends with the test's process, and says which process groups have started (`+PID`) and ended (`-PID`).
+ */
+const [, , stack, directory] = process.argv;
+if (stack === undefined || directory === undefined) throw new Error("usage: reaper STACK DIRECTORY");
+
+const running = new Set<number>();
+for await (const line of createInterface({ input: process.stdin })) {
+  const group = Number(line.slice(1));
+  if (line.startsWith("+")) running.add(group);
+  else running.delete(group);
+}
+for (const group of running) {
+  try {
+    process.kill(-group, "SIGKILL");
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
+  }
+}
+
+const docker = new Docker();
+const own = (name: string) => name === stack || name.startsWith(`${stack}-`);
+const containers = (await docker.listContainers({ all: true })).filter(({ Names }) =>
+  Names.some((name) => own(name.slice(1))),
+);
+await Promise.all(containers.map(({ Id }) => remove(docker.getContainer(Id))));
+const { Volumes: volumes } = await docker.listVolumes();
+await Promise.all((volumes ?? []).filter(({ Name }) => own(Name)).map(({ Name }) => docker.getVolume(Name).remove()));
+const networks = (await docker.listNetworks()).filter(({ Name }) => own(Name));
+await Promise.all(networks.map(({ Id }) => docker.getNetwork(Id).remove()));
+// The Engine has no list as long as another test removes an image.
+const listed = () =>
+  docker.listImages().catch((error) => (error.statusCode === 500 ? undefined : Promise.reject(error)));
+const images = await until(listed, { timeout: 30_000, onTimeout: () => new Error("the Engine does not list images") });
+const tags = images.flatMap(({ RepoTags }) => RepoTags ?? []);
+// One after the other: two may be names of one image.
+for (const tag of tags.filter((each) => each.includes(`-${stack}`))) await docker.getImage(tag).remove();
+rmSync(directory, { recursive: true, force: true });

@@ -1,0 +1,9 @@
+import { expect } from "vitest";
+import type { TestCluster } from "./cluster.ts";
+
+/** Runs what follows these words in a report, as a user would paste it. */
+export function follow(cluster: TestCluster, report: string, words: string): Promise<string> {
+  const [, command] = new RegExp(`${words}((?:docker exec|npm run psql) .*?)(?:; |$)`, "m").exec(report) ?? [];
+  expect(command, report).toBeDefined();
+  return cluster.paste(command!);
+}

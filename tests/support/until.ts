@@ -1,0 +1,16 @@
+import { setTimeout as delay } from "node:timers/promises";
+import { until as poll } from "../../src/place/until.ts";
+
+/**
+ * The product's `until`, but without an `interval` it asks less often the longer it has waited. Each look into a container starts
+ * processes, and twenty a second would take one of two cores from the clusters under test.
+ */
+export function until<T>(condition: () => Promise<T | undefined>, options: Parameters<typeof poll>[1]): Promise<T> {
+  if (options.interval !== undefined) return poll(condition, options);
+  const start = performance.now();
+  return poll(async () => {
+    const result = await condition();
+    if (result === undefined) await delay(Math.min((performance.now() - start) / 3, 2_000));
+    return result;
+  }, options);
+}
