@@ -209,13 +209,14 @@ def main() -> None:
     print(f"clone: {report['bytes'] / 2**20:.0f} MB in {report['files']} files from {source}, verified", flush=True)
 
 
-signal.signal(signal.SIGTERM, lambda *_: sys.exit("clone: was ended"))
-try:
-    main()
-except Failure as failure:
-    note(failure)
-    sys.exit(f"clone: {failure}")
-finally:
-    shutil.rmtree(copy, ignore_errors=True)  # once it is complete, it has another name
-    with contextlib.suppress(FileNotFoundError):
-        os.remove(PROGRESS)
+if __name__ == "__main__":
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit("clone: was ended"))
+    try:
+        main()
+    except Failure as failure:
+        note(failure)
+        sys.exit(f"clone: {failure}")
+    finally:
+        shutil.rmtree(copy, ignore_errors=True)  # once it is complete, it has another name
+        with contextlib.suppress(FileNotFoundError):
+            os.remove(PROGRESS)
