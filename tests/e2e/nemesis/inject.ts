@@ -1,0 +1,70 @@
+import { setTimeout as delay } from "node:timers/promises";
+import { ContainerNotRunning, isStatus } from "../../../src/place/container.ts";
+import type { ClusterOnHosts } from "../../support/clusterOnHosts.ts";
+import type { Fault, FaultKind } from "./schedule.ts";
+
+/** Causes a fault on a host, and returns what ends it. */
+type Inject = (on: ClusterOnHosts, host: number) => Promise<() => Promise<unknown>>;
+
+const others = (host: number) => [(host % 3) + 1, ((host + 1) % 3) + 1] as const;
+
+const partition =
+  (links: (host: number) => readonly (readonly [from: number, to: number])[]): Inject =>
+  async ({ hosts }, host) => {
+    for (const [from, to] of links(host)) hosts.way(from, to, "down");
+    return async () => {
+      for (const [from, to] of links(host)) hosts.way(from, to, "up");
+    };
+  };
+const outgoing = (host: number) => others(host).map((other) => [host, other] as const);
+const incoming = (host: number) => others(host).map((other) => [other, host] as const);
+
+const pause =
+  (name: (host: number) => string): Inject =>
+  async ({ cluster }, host) => {
+    const { handle } = cluster.container(name(host));
+    await handle.pause();
+    return () => handle.unpause();
+  };
+
+const injectors: Readonly<Record<FaultKind, Inject>> = {
+  isolate: partition((host) => [...outgoing(host), ...incoming(host)]),
+  "drop outgoing": partition(outgoing),
+  "drop incoming": partition(incoming),
+  "cut one link": partition((host) => [outgoing(host)[0]!, incoming(host)[0]!]),
+  "pause container": pause((host) => `pg-${host}`),
+  "pause etcd": pause((host) => `arbiter-h${host}`),
+  async "kill container"({ cluster }, host) {
+    const { handle } = cluster.container(`pg-${host}`);
+    await handle.kill();
+    return () => handle.start();
+  },
+  async "kill postmaster"({ cluster }, host) {
+    // Exit code 1: the server is not running at this moment, after an earlier fault.
+    await cluster.shell(`pg-${host}`, "pkill -KILL --oldest -x postgres || [ $? = 1 ]");
+    return async () => {};
+  },
+  async "power loss"({ hosts }, host) {
+    hosts.kill(host);
+    return () => hosts.boot(host);
+  },
+  async switchover({ cluster }) {
+    // The command may refuse or fail, with all that happens meanwhile. It has to end, and to lose nothing.
+    const ended = cluster.try("switchover");
+    return () => ended;
+  },
+};
+
+/** Returns once the fault is over: false if its container was just being restarted by Docker, so that nothing was done. */
+export async function inject(on: ClusterOnHosts, primary: number, fault: Fault): Promise<boolean> {
+  await delay(fault.start * 1000);
+  const host = ((primary - 1 + fault.target) % 3) + 1;
+  const end = await injectors[fault.kind](on, host).catch((error) => {
+    if (isStatus(error, 409) || error instanceof ContainerNotRunning) return undefined;
+    throw error;
+  });
+  if (end === undefined) return false;
+  await delay(fault.seconds * 1000);
+  await end();
+  return true;
+}

@@ -1,0 +1,88 @@
+import { spawn } from "node:child_process";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { ClusterOnHosts } from "../../support/clusterOnHosts.ts";
+import { inject } from "./inject.ts";
+import { longPartition, type Round, scheduleOf } from "./schedule.ts";
+import type { Addresses, Answers } from "./workload.ts";
+
+/**
+ * Bank transfers and list appends through the pool and the proxy of each of three hosts, under a random schedule of overlapping faults.
+ * TEST_SEED chooses the schedule, TEST_FAULTS its length. A seed repeats the faults and their times, not the order of the transactions.
+ */
+const seed = Number(process.env.TEST_SEED ?? 1);
+const faults = Number(process.env.TEST_FAULTS ?? 20);
+const poolPort = 5444;
+
+let spread: ClusterOnHosts;
+beforeAll(async () => {
+  spread = await ClusterOnHosts.start(3, 3, { pooling: { port: poolPort } });
+});
+afterAll(() => spread?.[Symbol.asyncDispose]());
+
+async function startClients() {
+  const { cluster, hosts, numbers } = spread;
+  const url = await cluster.connectionString();
+  const at = (port: number) => numbers.map((host) => url.replace(/@[^/]+\//, `@${hosts.address(host)}:${port}/`));
+  const addresses: Addresses = {
+    writers: [...at(cluster.plan.port), ...at(poolPort)],
+    readers: at(cluster.plan.readOnlyPort),
+  };
+  const [command, ...args] = [...hosts.fromOutside, process.execPath, join(import.meta.dirname, "workload.ts")];
+  const child = spawn(command!, [...args, JSON.stringify(addresses)], { stdio: ["pipe", "pipe", "inherit"] });
+  const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
+  return {
+    async ask<Question extends keyof Answers>(question: Question): Promise<Answers[Question]> {
+      child.stdin.write(`${question}\n`);
+      const { value, done } = await lines.next();
+      if (done) throw new Error(`The clients have ended; their error is above. Seed: ${seed}`);
+      return JSON.parse(value);
+    },
+    [Symbol.dispose]: () => void child.kill(),
+  };
+}
+
+/** Ends at the first violation. Nobody helps the cluster: a fault only ends. */
+async function run(rounds: readonly Round[]): Promise<Answers["check"] & { readonly injected: number }> {
+  using clients = await startClients();
+  let injected = 0;
+  for (const [index, { faults, settles }] of rounds.entries()) {
+    const primary = Number((await clients.ask("primary")).at(-1));
+    const described = faults.map(
+      ({ kind, target, start, seconds }) => `${kind} +${target} at ${start} s for ${seconds} s`,
+    );
+    process.stdout.write(
+      `seed ${seed}, round ${index + 1} of ${rounds.length}, primary pg-${primary}: ${described.join("; ")}\n`,
+    );
+    const done = await Promise.all(faults.map((fault) => inject(spread, primary, fault)));
+    injected += done.filter(Boolean).length;
+    const isLast = index === rounds.length - 1;
+    if (!settles && !isLast) continue;
+    await spread.whole();
+    await clients.ask("primary");
+    const result = await clients.ask("check");
+    if (isLast || Object.keys(result.violations).length > 0) {
+      process.stdout.write(`${injected} faults: ${JSON.stringify(result.counts)}\n`);
+      return { ...result, injected };
+    }
+  }
+  throw new Error("the schedule is empty");
+}
+
+test("with quorum commit, no fault loses an acknowledged transaction or lets two primaries acknowledge", {
+  timeout: (10 + faults) * 60_000,
+}, async () => {
+  const { violations, counts, injected } = await run([longPartition, ...scheduleOf(seed, faults)]);
+  expect(violations, `to repeat this schedule: TEST_SEED=${seed} TEST_FAULTS=${faults}`).toEqual({});
+  // A run in which nothing happened would have no violation either.
+  expect(injected).toBeGreaterThan(faults * 0.9);
+  expect(counts.primaries).toBeGreaterThan(1);
+  for (const each of ["acknowledged", "refused", "totals"]) expect(counts[each], each).toBeGreaterThan(faults);
+});
+
+test("without quorum commit, the first of those faults loses acknowledged transactions, and the check finds them", async () => {
+  spread.cluster.configure({ mode: "async" });
+  await spread.cluster.up();
+  expect((await run([longPartition])).violations).toHaveProperty(["acknowledged, and lost"]);
+});

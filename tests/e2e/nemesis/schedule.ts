@@ -1,0 +1,54 @@
+import fc from "fast-check";
+
+/** Each affects one node, or its host's Docker Engine. A host has one of these at a time. */
+const processFaults = ["kill container", "kill postmaster", "pause container", "pause etcd", "power loss"] as const;
+/** Between the hosts. Clients still reach all of them, and so both sides of a partition. */
+const networkFaults = ["isolate", "drop outgoing", "drop incoming", "cut one link"] as const;
+
+export type FaultKind = (typeof processFaults)[number] | (typeof networkFaults)[number] | "switchover";
+
+export interface Fault {
+  readonly kind: FaultKind;
+  /** 0 is the host of the node that is the primary when the round begins; 1 and 2 are the following hosts. */
+  readonly target: number;
+  /** Seconds after the round begins. */
+  readonly start: number;
+  readonly seconds: number;
+}
+
+export interface Round {
+  readonly faults: readonly Fault[];
+  /** Whether all nodes may rejoin before the next round. Otherwise that begins with the first acknowledged write. */
+  readonly settles: boolean;
+}
+
+/** Longer than the leader's lease: without quorum commit, the isolated primary acknowledges writes that its successor lacks. */
+export const longPartition: Round = { faults: [{ kind: "isolate", target: 0, start: 0, seconds: 35 }], settles: true };
+
+/** Rounds of two to four overlapping faults, at least `count` in all. The same seed gives the same rounds. */
+export function scheduleOf(seed: number, count: number): Round[] {
+  const numbers = fc.sample(fc.noBias(fc.nat(999_999)), { seed, numRuns: 50 * (count + 4) }).values();
+  const random = () => numbers.next().value! / 1e6;
+  const oneOf = <T>(list: readonly T[]): T => list[Math.floor(random() * list.length)]!;
+  const upTo = (most: number) => Math.round(5 + random() * (most * 10 - 5)) / 10;
+  /** What two faults of a round can't share. */
+  const claim = ({ kind, target }: Fault) =>
+    kind === "switchover" ? kind : networkFaults.some((each) => each === kind) ? "network" : target;
+  const rounds: Round[] = [];
+  for (let total = 0; total < count; total += rounds.at(-1)!.faults.length) {
+    const faults: Fault[] = [];
+    for (const size = oneOf([2, 3, 3, 4]); faults.length < size; ) {
+      const kind = oneOf([...processFaults, ...networkFaults, "switchover"] as const);
+      // Around the 2 s after which standbys leave their primary; beyond an election; now and then beyond the lease.
+      const fault = {
+        kind,
+        target: oneOf([0, 0, 1, 2]),
+        start: upTo(5),
+        seconds: upTo(oneOf([3, 3, 3, 10, 10, 10, 10, 30])),
+      };
+      if (faults.every((other) => claim(other) !== claim(fault))) faults.push(fault);
+    }
+    rounds.push({ faults: faults.toSorted((a, b) => a.start - b.start), settles: random() < 0.5 });
+  }
+  return rounds;
+}
