@@ -108,6 +108,29 @@ test("a cluster that runs what it declares has no fault", () => {
   expect(faults(evidenceOf(planOf("{ number: 2 }")))).toEqual([]);
 });
 
+test.for<[Record<string, Partial<Server>>, string]>([
+  [{ "pg-2": { standby: false } }, "leader pg-2: accepts writes, but pg-1 leads"],
+  [{ "pg-1": { standbys: [standby("pg-2")] } }, "replication pg-3: does not stream from pg-1"],
+  [
+    { "pg-1": { standbys: [standby("pg-2"), { ...standby("pg-3"), tls: null }] } },
+    "replication pg-3: streams without TLS",
+  ],
+  [{ "pg-3": { timeline: 2 } }, "replication pg-3: is on timeline 2, and pg-1 on 1"],
+  [{ "pg-3": { replayPaused: true } }, "replication pg-3: replay is paused"],
+])("%j is the only fault: %s", ([changes, fault]) => {
+  expect(faults(evidenceOf(planOf("{ number: 1 }"), changes))).toEqual([fault]);
+});
+
+test("mode quorum has Patroni's quorum commit, and switching that off by hand is a fault", () => {
+  const plan = planOf("{ number: 1 }");
+  const settings = parse(plan.scopes[0]!.settings);
+  expect(settings).toMatchObject({ synchronous_mode: "quorum", synchronous_mode_strict: true });
+  const dynamicConfiguration = { ...settings, synchronous_mode: "off" };
+  expect(faults(evidenceOf(plan, { "pg-1": { dynamicConfiguration } }))).toEqual([
+    "settings undefined: other than declared: synchronous_mode",
+  ]);
+});
+
 test("a leader that is still in recovery is not called silent", () => {
   const replay = { bytes: 2100, waitEvent: "Lock:relation" };
   expect(faults(evidenceOf(planOf("{ number: 1 }"), { "pg-1": { standby: true, replay } }))).toEqual([

@@ -5,7 +5,8 @@ import unittest
 from unittest import mock
 
 with mock.patch.dict(sys.modules, psycopg2=mock.MagicMock(), psutil=mock.MagicMock()):  # which only the image has
-    from proof import explain
+    import proof
+    from proof import Failure, Marked, explain
 
 FOUND = """btree index "app.public.names_name":
     ERROR:  item order invariant violated for index "names_name"
@@ -16,6 +17,33 @@ btree index "app.Sales.by name":
 SAID = """WARNING:  collation "de-DE-x-icu" has version mismatch
 HINT:  Rebuild all objects affected by this collation and run ALTER COLLATION pg_catalog."de-DE-x-icu" REFRESH VERSION, or
 """
+
+
+class RestoredCopy(unittest.TestCase):
+    """The primary had 200,000 rows at the restore point."""
+
+    def judge(self, rows: int, quiet: bool = True, amcheck: int = 0, checksums: Failure | None = None) -> None:
+        replaced = {
+            **dict.fromkeys(("restore", "stop", "run_in_each_database"), mock.Mock()),
+            "ask": lambda *_, **__: [str(rows)],
+            "execute": lambda *_: mock.Mock(returncode=amcheck, stdout=FOUND, stderr=""),
+            "run": mock.Mock(side_effect=checksums),
+        }
+        backup = {"archive": {"start": "0" * 7 + "1" + "0" * 16}, "info": {"size": 1}}
+        with mock.patch.multiple(proof, **replaced):
+            proof.restore_copy("shop", backup, Marked("point", 1, "app", {"orders": 200_000}, quiet), mock.Mock())
+
+    def test_has_exactly_as_many_if_nobody_wrote(self) -> None:
+        self.judge(200_000)
+        self.assertRaisesRegex(Failure, "orders has 199999 rows instead of 200000", self.judge, 199_999)
+
+    def test_has_nearly_as_many_if_clients_wrote(self) -> None:
+        self.judge(197_000, quiet=False)
+        self.assertRaises(Failure, self.judge, 196_999, quiet=False)
+
+    def test_has_no_damaged_index_or_page(self) -> None:
+        self.assertRaisesRegex(Failure, "names_name", self.judge, 200_000, amcheck=2)
+        self.assertRaisesRegex(Failure, "checksum", self.judge, 200_000, checksums=Failure("wrong checksum"))
 
 
 class Explained(unittest.TestCase):
