@@ -22,7 +22,7 @@ jobs:
         run: test "$GITHUB_REF_NAME" = "v$(node --print 'require("./package.json").version')"
       - run: npm run check
       - run: npm test
-      - run: npm run test:all -- tests/all/package.test.ts tests/all/tutorial.test.ts
+      - run: npm run test:all -- tests/e2e/install
       # npm accepts a provenance statement only for a package that names its repository.
       - run: npm pkg set "repository.url=git+$GITHUB_SERVER_URL/$GITHUB_REPOSITORY.git" && npm pack
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
