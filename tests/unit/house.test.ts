@@ -19,7 +19,8 @@ function importsOf(folder: string): { readonly file: string; readonly target: st
 }
 
 test("CONTRIBUTING.md names each room", () => {
-  const plan = readFileSync("CONTRIBUTING.md", "utf8").matchAll(/^\| ((?:`\w+\/` ?)+)\|/gm);
+  const [, table = ""] = readFileSync("CONTRIBUTING.md", "utf8").split("| room |");
+  const plan = table.matchAll(/^\| ((?:`\w+\/` ?)+)\|/gm);
   const named = [...plan].flatMap(([, names]) => [...names!.matchAll(/`(\w+)\/`/g)].map(([, name]) => name));
   expect(named.sort()).toEqual(rooms.map(({ name }) => name).filter((name) => name !== "benchmarks"));
 });
@@ -34,6 +35,13 @@ test("links in the docs lead to what is there", () => {
     });
   expect(found.length).toBeGreaterThan(50);
   expect(found.filter(({ target }) => !existsSync(target))).toEqual([]);
+});
+
+test("each test that docs/guarantees.md quotes exists", () => {
+  const quotes = [...readFileSync("docs/guarantees.md", "utf8").matchAll(/\]\(\.\.\/(tests\/\S+?)\) "(.+?)"/g)];
+  expect(quotes.length).toBeGreaterThan(30);
+  const missing = quotes.filter(([, file, words]) => !readFileSync(file!, "utf8").includes(words!));
+  expect(missing.map(([quote]) => quote)).toEqual([]);
 });
 
 test("no stack file that is shared has what belongs to one checkout", () => {
