@@ -32,7 +32,7 @@ describe.each([
       return cluster.configure(eval(`(${declare(port, more)})`));
     }
     const text = `import * as docker from "@pulumi/docker";
-import { PostgresCluster } from "../../all/components/postgresCluster.ts";
+import { PostgresCluster } from "./components/postgresCluster.ts";
 const cluster = new PostgresCluster("db", ${declare(port, more)}, { ${options} });
 export const { verification, changes } = cluster;
 `;
