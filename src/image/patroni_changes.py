@@ -55,12 +55,14 @@ class Once(logging.Filter):
         return self.last != former
 
 
-def ask_quickly(request, self, *arguments, timeout=None, **options):
+def ask_quickly(request, self, method, *arguments, timeout=None, **options):
     """Before a standby is promoted, Patroni asks all others, also the dead leader, whose address swallows every packet.
 
-    A live one accepts a connection at once, however busy it is, because the kernel does: its answer may take time.
+    The short timeout includes the TLS handshake, which a busy node may miss. In an election, that node is asked again. A failsafe
+    request (POST) keeps Patroni's timeout: without its answer, the primary demotes itself.
     """
-    return request(self, *arguments, timeout=Timeout(connect=0.2, read=timeout), **options)
+    quick = Timeout(connect=0.2, read=timeout)
+    return request(self, method, *arguments, timeout=quick if method.upper() == "GET" else timeout, **options)
 
 
 def nearest_first(get_machines, self, machines):

@@ -109,6 +109,11 @@ class Standbys(unittest.TestCase):
         timeout = client._pool.request.call_args.kwargs["timeout"]
         self.assertEqual((timeout.connect_timeout, timeout.read_timeout), (0.2, 2))
 
+    def test_a_busy_one_has_patronis_timeout_for_a_failsafe_request(self) -> None:
+        client = mock.Mock()
+        PatroniRequest.request(client, "post", "https://pg-2:8008/failsafe", {}, timeout=2, retries=1)
+        self.assertEqual(client._pool.request.call_args.kwargs["timeout"], 2)
+
     def test_one_that_does_not_stream_for_three_seconds_is_checked_for_diverged_wal(self) -> None:
         for state, checks in (("streaming", 0), ("in archive recovery", 1)):
             with self.subTest(state=state):

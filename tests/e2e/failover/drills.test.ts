@@ -5,6 +5,7 @@ import type { DrillResult } from "../../../src/drill/drill.ts";
 import type { ScenarioName } from "../../../src/drill/scenarioNames.ts";
 import { startCluster, type TestCluster } from "../../support/cluster.ts";
 import { follows, leads } from "../../support/nodes.ts";
+import { until } from "../../support/until.ts";
 
 /** The scenarios of `drill`, and what else ends a primary or etcd. */
 
@@ -42,6 +43,23 @@ test.for(["arbiter", "full-house"] as const)("%s: the leader stays, and writes g
   expect(leaders(result)).toHaveLength(1);
   // Less than the fault lasts.
   expect(result.account.longestGap.milliseconds).toBeLessThan(8_000);
+});
+
+test("while etcd is down, a standby that answers a second late does not make the primary demote itself", async () => {
+  const primary = await cluster.primary();
+  const standby = cluster.plan.nodes.find(({ name }) => name !== primary)!.name;
+  const since = Math.floor(Date.now() / 1000);
+  const stall = "pid=$(pgrep -f [u]sr/local/bin/node); kill -STOP $pid; sleep 1; kill -CONT $pid";
+  await cluster.container("arbiter").handle.stop();
+  const failsafeRound = async () => {
+    await cluster.shell(standby, stall);
+    const log = await cluster.container(primary).logSince(since);
+    expect(log).not.toMatch(/demot/i);
+    return log.split(/Got response from .*failsafe: Accepted/).length > 8 || undefined;
+  };
+  const onTimeout = async () => new Error(await cluster.container(primary).logSince(since));
+  await until(failsafeRound, { timeout: 120_000, interval: 0, onTimeout }).finally(() => cluster.up());
+  expect(await cluster.primary()).toBe(primary);
 });
 
 test("whoever connects while the leader dies gets an answer", async () => {
