@@ -61,6 +61,9 @@ function examineLeader(evidence: Evidence, scope: ScopePlan): Finding[] {
   } else if (isBlind && "noAnswer" in view) {
     const what = `nobody can say whether a node accepts writes: no answer from ${silent.join(" and ")}`;
     findings.push(fail("leader", what, unreachable.length > 0 ? "see what else was found" : log));
+  } else if (writable.length === 0 && leader && !scope.nodes.includes(leader)) {
+    const what = `${leader} is the primary, but no longer in the stack file, so the proxy sends no client there`;
+    findings.push(fail("leader", what, runUp(plan)));
   } else if (writable.length === 0 && leader && containers[leader]?.state === "running") {
     const server = serverOf(evidence, leader);
     const what = server

@@ -41,7 +41,9 @@ async function tryCommit({ plan, connections, servers }: ProofContext, scope: Sc
   if (primary === undefined) return [];
   const cancel = (pid: number) =>
     connections.use(containerOf(plan, primary), (client) => client.query("select pg_cancel_backend($1)", [pid]));
-  const written = connections.use(containerOf(plan, primary), (client) => commitRow(client, cancel)).catch(noAnswer);
+  const written = connections
+    .use(containerOf(plan, primary), (client) => commitRow(client, scope.nodes, cancel))
+    .catch(noAnswer);
   const arrivals = scope.nodes
     .filter((name) => serverOf(evidence, name)?.standby)
     .map(async (name) => {
@@ -69,7 +71,11 @@ create table postgres_cluster.marker (${columns});
 comment on table postgres_cluster.marker is '${comment}';
 commit`;
 
-async function commitRow(client: Client, cancel: (pid: number) => Promise<unknown>): Promise<Written> {
+async function commitRow(
+  client: Client,
+  nodes: readonly string[],
+  cancel: (pid: number) => Promise<unknown>,
+): Promise<Written> {
   const { rows } = await client.query(`select ${isThere}, pg_backend_pid() as pid`);
   if (!rows[0].there) await client.query(prepare);
   // An earlier run's commit may still wait for standbys, and keep the row locked.
@@ -94,9 +100,11 @@ async function commitRow(client: Client, cancel: (pid: number) => Promise<unknow
     client.off("notice", listen);
   }
   const milliseconds = performance.now() - before;
+  // A node that this `up` removes is still in the quorum, and may have been the one that acknowledged.
   const flushed = await client.query(
-    "select application_name as name from pg_stat_replication where flush_lsn > $1::pg_lsn order by 1",
-    [lsn],
+    `select application_name as name from pg_stat_replication
+      where flush_lsn > $1::pg_lsn and (application_name = any($2) or sync_state = 'quorum') order by 1`,
+    [lsn, nodes],
   );
   return { run, milliseconds, flushedBy: flushed.rows.map(({ name }) => name), ...(warning && { warning }) };
 }
@@ -125,8 +133,7 @@ function judgeCommit({ scope, primary, written, arrivals }: Commit): Finding[] {
   if ("noAnswer" in written) {
     return [fail("commit", `no row can be written: ${written.noAnswer}`, seeOthers, primary)];
   }
-  const { milliseconds, warning } = written;
-  const flushedBy = written.flushedBy.filter((name) => scope.nodes.includes(name));
+  const { milliseconds, warning, flushedBy } = written;
   const by = flushedBy.join(", ") || "no standby";
   const commit = warning
     ? fail("commit", `not confirmed within ${bound / 1000} s: ${warning}`, seeOthers, primary)

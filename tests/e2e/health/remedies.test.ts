@@ -2,6 +2,7 @@ import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Report } from "../../../src/health/finding.ts";
+import { Container } from "../../../src/place/container.ts";
 import { startCluster, type TestCluster } from "../../support/cluster.ts";
 import { environmentOfCopy } from "../../support/environment.ts";
 import { query } from "../../support/query.ts";
@@ -158,8 +159,20 @@ test("after an up whose proof has failed, verify looks at what that has added", 
   const { findings }: Report = JSON.parse((await cluster.try("verify", "--json")).stdout);
   expect(findings).toContainEqual(expect.objectContaining({ node: "pg-3", ok: true }));
   expect((await follow("verify")).at(-1)).toContain("npm run up");
-  cluster.configure({ nodes: nodes.map(({ name }) => ({ name })) });
-  await cluster.up();
+});
+
+test("a node's removal has failed, and that node is then elected: the advised `up` removes it", patience, async () => {
+  const primary = await cluster.primary();
+  const setting = (statement: string) =>
+    cluster.shell(primary, `psql -c "alter system ${statement}" -c 'select pg_reload_conf()'`);
+  await setting("set work_mem = '9MB'");
+  cluster.configure({ nodes: [{ name: "pg-1" }, { name: "pg-2" }] });
+  expect((await cluster.try("up", "--yes")).exitCode).not.toBe(0);
+  await setting("reset work_mem");
+  await cluster.shell(primary, "patronictl switchover --candidate pg-3 --force");
+  expect((await cluster.try("status")).stdout).toContain("pg-3 is the primary, but no longer in the stack file");
+  expect(await follow("status")).toEqual([`npm run up -- --stack ${cluster.name}`]);
+  expect(await new Container(`${cluster.name}-pg-3`).inspect()).toBeUndefined();
 });
 
 test("on one node Patroni stands still, on another one the server", patience, async () => {

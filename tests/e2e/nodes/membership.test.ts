@@ -23,6 +23,21 @@ test("a node is added, and the one that leads is removed", async () => {
   expect(stdout).toMatch(/Resources:\s+\d+ unchanged/);
 });
 
+test("a standby is removed, though it is the one that acknowledges the verification's commit", async () => {
+  const primary = await cluster.primary();
+  const [slow, leaving] = cluster.plan.nodes.map(({ name }) => name).filter((name) => name !== primary);
+  const receiver = "$(pgrep -f [w]alreceiver)";
+  const stalling = `touch /tmp/stall; while [ -e /tmp/stall ]; do kill -STOP ${receiver}; sleep 1; kill -CONT ${receiver}; done`;
+  const stalls = cluster.shell(slow!, stalling);
+  const all = cluster.plan.nodes.map(({ name }) => ({ name }));
+  cluster.configure({ nodes: all.filter(({ name }) => name !== leaving) });
+  const { stdout } = await cluster.up().finally(() => cluster.shell(slow!, "rm /tmp/stall"));
+  await stalls;
+  expect(stdout).toMatch(new RegExp(`ok +commit .* flushed by .*${leaving}`));
+  cluster.configure({ nodes: all });
+  await cluster.up();
+});
+
 test("new passwords, a new certificate, a new authority: nobody is refused who has the new connection string", async () => {
   const before = await cluster.connectionString();
   await cluster.run("rotate", "--passwords", "--certificates", "--ca");
