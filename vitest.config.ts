@@ -21,8 +21,8 @@ const onContainers = (name: string) => ({
     testTimeout: 20 * minute,
     hookTimeout: 10 * minute,
     expect: { poll: { interval: 500 } },
-    // A file waits for leases and timeouts for about a third of its time.
-    maxWorkers: availableParallelism() + 1,
+    // With three files on two cores, little time is saved, and pauses that tests rule out become real.
+    maxWorkers: Math.max(2, availableParallelism()),
     sequence: { groupOrder: 1 },
   },
 });
