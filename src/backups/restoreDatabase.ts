@@ -160,6 +160,25 @@ async function subscriptionsOf(server: Container, database: string): Promise<rea
   return (await withConnection(server, (client) => client.query(query, [database]))).rows.map(({ subname }) => subname);
 }
 
+/** A statement that sets the search_path with which sessions of the database's owner begin. */
+async function searchPathOf(server: Container, database: string): Promise<string> {
+  const query = `select format('select pg_catalog.set_config(''search_path'', %L, false);', replace(coalesce((
+      select option_value from pg_db_role_setting, pg_options_to_table(setconfig)
+       where option_name = 'search_path' and setdatabase in (0, d.oid) and setrole in (0, datdba) order by setrole desc, setdatabase desc limit 1
+    ), '"$user", public'), '"$user"', datdba::regrole::text)) as statement from pg_database d where datname = $1`;
+  return (await withConnection(server, (client) => client.query(query, [database]))).rows[0].statement;
+}
+
+/**
+ * A dump empties search_path, but the functions of check constraints and generated columns often name others without a schema. So
+ * the rows are loaded with the owner's search_path: `sed` removes that line from the second dump's header, before any user's text.
+ */
+const send = `${psqlSession}; set -eo pipefail; export PGDATABASE=$1
+pg_dump --create --no-subscriptions --section=pre-data
+printf '%s\\n' "$2"
+pg_dump --no-subscriptions --section=data --section=post-data | sed "0,/^SELECT pg_catalog.set_config('search_path'/{//d}"
+printf '%s\\n' "$3"`;
+
 /**
  * Runs in the primary's container, so that it also cleans up when this process dies. Only the stream's last statement opens the
  * database: one that is still closed afterwards is incomplete.
@@ -194,8 +213,8 @@ async function transfer(
   { database, aside, limit }: Transfer,
 ): Promise<string | undefined> {
   const last = `analyze;\nalter database ${pg.escapeIdentifier(database)} connection limit ${limit};\nselect 'restored';`;
-  const send = `${psqlSession}; PGDATABASE=$1 pg_dump --create --no-subscriptions && printf '%s\\n' "$2"`;
-  const from = await copy.open(["bash", "-c", send, "send", database, last]);
+  const path = await searchPathOf(copy, database);
+  const from = await copy.open(["bash", "-c", send, "send", database, path, last]);
   const to = await primary.open(["bash", "-c", receive, "receive", database, aside]);
   const complaints = Promise.all([text(from.errors), text(to.errors)]);
   const answer = text(to.output).finally(() => from.input.destroy());

@@ -61,6 +61,10 @@ test("a dropped database is reported, not recreated, and comes back with its las
     "shop",
     "create table item as select generate_series(1, 1000) as id",
     "alter database shop set timezone = 'Asia/Tokyo'",
+    // A dump's empty search_path would hide `half` from `doubled`.
+    `create function half(int) returns int immutable return $1 / 2;
+     create function doubled(int) returns int immutable language plpgsql as 'begin return half(4 * $1); end';
+     alter table item add twice int generated always as (doubled(id)) stored, add primary key (id)`,
   );
   await sql(
     "shop",
@@ -79,12 +83,12 @@ test("a dropped database is reported, not recreated, and comes back with its las
 
   await cluster.paste(restore!);
   const restored = [
-    "select count(*) from item",
+    "select count(*), max(twice) from item",
     "show timezone",
     "select encode(lo_get(4711), 'escape')",
     "select 'a' < 'B'",
   ];
-  expect(await sql("shop", ...restored, "alter table item add name text")).toBe("1001\nAsia/Tokyo\nkept\nt");
+  expect(await sql("shop", ...restored, "alter table item add name text")).toBe("1001|2002\nAsia/Tokyo\nkept\nt");
   expect(await sql("app", "table later")).toBe("1");
   await cluster.up();
 });
