@@ -55,7 +55,6 @@ export async function restoreDatabase(options: RestoreDatabaseOptions): Promise<
   const recovery = [...targetOptions(target, backup), ...(target ? [] : [`--before-drop=${database}`])];
   await using copy = await borrowCopy(plan, entranceScope(plan), say, recovery);
   const limit = await openCopy(copy.container, settings, database, target === undefined);
-  const subscriptions = await subscriptionsOf(copy.container, database);
 
   // Again, because a failover may have happened meanwhile.
   const primary = await inspect(plan, database);
@@ -70,11 +69,6 @@ export async function restoreDatabase(options: RestoreDatabaseOptions): Promise<
     );
   }
   process.stdout.write(`Database ${database} is restored. The other databases were not touched.\n`);
-  if (subscriptions.length > 0) {
-    process.stdout.write(
-      `Its subscriptions are not restored, since their publishers have moved on: ${subscriptions.join(", ")}.\n`,
-    );
-  }
   if (aside) {
     const drop = psqlCommand(primary.container.commands.psql, "postgres", [
       `drop database ${pg.escapeIdentifier(aside)}`,
@@ -153,11 +147,6 @@ async function openCopy(
     await client.query("update pg_database set datconnlimit = 0, datallowconn = true where datname = $1", [database]);
     return isDropping ? -1 : found.limit;
   });
-}
-
-async function subscriptionsOf(server: Container, database: string): Promise<readonly string[]> {
-  const query = "select subname from pg_subscription join pg_database d on d.oid = subdbid where datname = $1";
-  return (await withConnection(server, (client) => client.query(query, [database]))).rows.map(({ subname }) => subname);
 }
 
 /** A statement that sets the search_path with which sessions of the database's owner begin. */
