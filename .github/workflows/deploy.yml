@@ -22,7 +22,7 @@ jobs:
       # the runner's home, and linked. A runner that still has them in the checkout is taken over.
       - name: Keep state and passphrase
         run: |
-          mkdir -p -m 700 ~/.postgres-cluster
+          install -d -m 700 ~/.postgres-cluster
           for folder in .pulumi-state .postgres-cluster; do
             if [ -d $folder ] && [ ! -L $folder ]; then mv -T $folder ~/.postgres-cluster/$folder; fi
           done
@@ -33,7 +33,7 @@ jobs:
       - name: Link state and passphrase
         run: |
           for folder in .pulumi-state .postgres-cluster; do
-            mkdir -p -m 700 ~/.postgres-cluster/$folder
+            install -d -m 700 ~/.postgres-cluster/$folder
             ln -sfn ~/.postgres-cluster/$folder $folder
           done
       - run: npm run up -- --stack "$STACK" --yes
