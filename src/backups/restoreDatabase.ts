@@ -1,3 +1,4 @@
+import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import pg from "pg";
@@ -165,8 +166,7 @@ async function searchPathOf(server: Container, database: string): Promise<string
 const send = `${psqlSession}; set -eo pipefail; export PGDATABASE=$1
 pg_dump --create --no-subscriptions --section=pre-data
 printf '%s\\n' "$2"
-pg_dump --no-subscriptions --section=data --section=post-data | sed "0,/^SELECT pg_catalog.set_config('search_path'/{//d}"
-printf '%s\\n' "$3"`;
+pg_dump --no-subscriptions --section=data --section=post-data | sed "0,/^SELECT pg_catalog.set_config('search_path'/{//d}"`;
 
 /**
  * Runs in the primary's container, so that it also cleans up when this process dies. Only the stream's last statement opens the
@@ -183,6 +183,7 @@ alter database :"aside" allow_connections true;
 SQL
 before=$(sql <<< "select oid from pg_database where datname = :'name'")
 [ -z "$before" ] || { echo "database $name was created meanwhile" >&2; exit 1; }
+exec 3>&1
 said=$(psql -XAtq -v ON_ERROR_STOP=1 postgres | tail -n 1)
 [ "$said" = restored ] && echo restored && exit
 sql <<< 'drop database if exists :"name" with (force)'
@@ -201,16 +202,29 @@ async function transfer(
   primary: Container,
   { database, aside, limit }: Transfer,
 ): Promise<string | undefined> {
-  const last = `analyze;\nalter database ${pg.escapeIdentifier(database)} connection limit ${limit};\nselect 'restored';`;
-  const path = await searchPathOf(copy, database);
-  const from = await copy.open(["bash", "-c", send, "send", database, path, last]);
+  const from = await copy.session(["bash", "-c", send, "send", database, await searchPathOf(copy, database)], {});
   const to = await primary.open(["bash", "-c", receive, "receive", database, aside]);
   const complaints = Promise.all([text(from.errors), text(to.errors)]);
-  const answer = text(to.output).finally(() => from.input.destroy());
+  const feed = async () => {
+    const [exitCode] = await Promise.all([from.exitCode, pipeline(from.output, to.input, { end: false })]);
+    if (exitCode === 0) to.input.write("analyze;\n\\! echo loaded >&3\n");
+    else to.input.end();
+  };
   // A receiver that fails closes its input early, and says why.
-  const broken = await pipeline(from.output, to.input).catch((error: Error) => error.message);
-  if ((await answer).trim() === "restored") return undefined;
-  return (await complaints).join("").trim() || broken || `the connection to ${primary.name} was lost`;
+  const broken = feed().catch((error: Error) => {
+    to.input.end();
+    return error.message;
+  });
+  let isRestored = false;
+  for await (const line of createInterface({ input: to.output })) {
+    // Not sooner: the receiver's buffer may hold hours of index builds, during which the user may interrupt this process.
+    if (line === "loaded")
+      to.input.end(`alter database ${pg.escapeIdentifier(database)} connection limit ${limit};\nselect 'restored';\n`);
+    isRestored = line === "restored";
+  }
+  from.input.destroy();
+  if (isRestored) return undefined;
+  return (await complaints).join("").trim() || (await broken) || `the connection to ${primary.name} was lost`;
 }
 
 /** After a failed copy. The receiving script cannot clean up if the primary dies, or if a client has taken the database's name. */
