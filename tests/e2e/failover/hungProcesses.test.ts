@@ -31,7 +31,7 @@ test("a standby that replays nothing is neither backed up nor promoted", async (
   try {
     expect((await cluster.run("backup")).stderr).toContain("from the primary instead");
     const { stderr } = await cluster.try("switchover", "--to", first);
-    expect([stderr, await cluster.primary()]).toEqual([expect.stringContaining("gets no further"), primary]);
+    expect([stderr, await cluster.primary()]).toEqual([expect.stringContaining("replay has not advanced"), primary]);
   } finally {
     await cluster.shell(first, `kill -CONT ${startup!.pid}`);
   }
