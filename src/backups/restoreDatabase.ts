@@ -1,6 +1,3 @@
-import { createInterface } from "node:readline";
-import { text } from "node:stream/consumers";
-import { pipeline } from "node:stream/promises";
 import pg from "pg";
 import { say } from "../apply/environment.ts";
 import { clusterPlan } from "../commands/clusterPlan.ts";
@@ -13,9 +10,10 @@ import { UserError } from "../core/userError.ts";
 import { Patroni } from "../nodes/patroni.ts";
 import type { Container } from "../place/container.ts";
 import { startIsolatedServer } from "../place/isolatedServer.ts";
-import { psqlSession, withConnection } from "../place/sql.ts";
+import { withConnection } from "../place/sql.ts";
 import { until } from "../place/until.ts";
 import { prepare } from "../toolchain/prepare.ts";
+import { copyDatabase, type DatabaseState, describeFailedCopy } from "./copyDatabase.ts";
 import { borrowCopy } from "./forUpgrades.ts";
 import { readTarget, targetOptions } from "./restoreTarget.ts";
 
@@ -63,7 +61,7 @@ export async function restoreDatabase(options: RestoreDatabaseOptions): Promise<
     ? `${database.slice(0, 40)}_until_${new Date().toISOString().replaceAll(/\D/g, "").slice(0, 14)}`
     : "";
   say(`copying ${database} to ${primary.container.name}`);
-  const failure = await transfer(copy.container, primary.container, { database, aside, limit });
+  const failure = await copyDatabase(copy.container, primary.container, { database, aside, limit });
   if (failure !== undefined) {
     throw new UserError(
       `Database ${database} could not be copied:\n${failure}\n${await describeState(plan, database, aside)}\nRemove that cause and repeat the command, or restore the whole cluster as a new stack with --as NEW, and \`import\` the database from there.`,
@@ -150,113 +148,21 @@ async function openCopy(
   });
 }
 
-/** A statement that sets the search_path with which sessions of the database's owner begin. */
-async function searchPathOf(server: Container, database: string): Promise<string> {
-  const query = `select format('select pg_catalog.set_config(''search_path'', %L, false);', replace(coalesce((
-      select option_value from pg_db_role_setting, pg_options_to_table(setconfig)
-       where option_name = 'search_path' and setdatabase in (0, d.oid) and setrole in (0, datdba) order by setrole desc, setdatabase desc limit 1
-    ), '"$user", public'), '"$user"', datdba::regrole::text)) as statement from pg_database d where datname = $1`;
-  return (await withConnection(server, (client) => client.query(query, [database]))).rows[0].statement;
-}
-
-/**
- * A dump empties search_path, but the functions of check constraints and generated columns often name others without a schema. So
- * the rows are loaded with the owner's search_path: `sed` removes that line from the second dump's header, before any user's text.
- */
-const send = `${psqlSession}; set -eo pipefail; export PGDATABASE=$1
-pg_dump --create --no-subscriptions --section=pre-data
-printf '%s\\n' "$2"
-pg_dump --no-subscriptions --section=data --section=post-data | sed "0,/^SELECT pg_catalog.set_config('search_path'/{//d}"`;
-
-/**
- * Runs in the primary's container, so that it also cleans up when this process dies. Only the stream's last statement opens the
- * database: one that is still closed afterwards is incomplete.
- */
-const receive = `${psqlSession}; PGOPTIONS+=" -c statement_timeout=0 -c timescaledb.restoring=on"
-sql() { psql -XAtq -v ON_ERROR_STOP=1 -v name="$name" -v aside="$aside" postgres; }
-name=$1 aside=$2
-[ -z "$aside" ] || sql > /dev/null <<'SQL' || { sql <<< 'alter database :"name" allow_connections true'; exit 1; }
-alter database :"name" allow_connections false;
-select pg_terminate_backend(pid, 5000) from pg_stat_activity where datname = :'name';
-alter database :"name" rename to :"aside";
-alter database :"aside" allow_connections true;
-SQL
-before=$(sql <<< "select oid from pg_database where datname = :'name'")
-[ -z "$before" ] || { echo "database $name was created meanwhile" >&2; exit 1; }
-exec 3>&1
-said=$(psql -XAtq -v ON_ERROR_STOP=1 postgres | tail -n 1)
-[ "$said" = restored ] && echo restored && exit
-sql <<< 'drop database if exists :"name" with (force)'
-[ -z "$aside" ] || sql <<< 'alter database :"aside" rename to :"name"'`;
-
-interface Transfer {
-  readonly database: string;
-  /** The new name of the present database; empty if there is none. */
-  readonly aside: string;
-  readonly limit: number;
-}
-
-/** Returns the error messages if the copy failed. */
-async function transfer(
-  copy: Container,
-  primary: Container,
-  { database, aside, limit }: Transfer,
-): Promise<string | undefined> {
-  const from = await copy.session(["bash", "-c", send, "send", database, await searchPathOf(copy, database)], {});
-  const to = await primary.open(["bash", "-c", receive, "receive", database, aside]);
-  const complaints = Promise.all([text(from.errors), text(to.errors)]);
-  const feed = async () => {
-    const [exitCode] = await Promise.all([from.exitCode, pipeline(from.output, to.input, { end: false })]);
-    if (exitCode === 0) to.input.write("analyze;\n\\! echo loaded >&3\n");
-    else to.input.end();
-  };
-  // A receiver that fails closes its input early, and says why.
-  const broken = feed().catch((error: Error) => {
-    to.input.end();
-    return error.message;
-  });
-  let isRestored = false;
-  for await (const line of createInterface({ input: to.output })) {
-    // Not sooner: the receiver's buffer may hold hours of index builds, during which the user may interrupt this process.
-    if (line === "loaded")
-      to.input.end(`alter database ${pg.escapeIdentifier(database)} connection limit ${limit};\nselect 'restored';\n`);
-    isRestored = line === "restored";
-  }
-  from.input.destroy();
-  if (isRestored) return undefined;
-  return (await complaints).join("").trim() || (await broken) || `the connection to ${primary.name} was lost`;
-}
-
-/** After a failed copy. The receiving script cannot clean up if the primary dies, or if a client has taken the database's name. */
+/** After a failed copy, which a failover may have caused. */
 async function describeState(plan: ClusterPlan, database: string, aside: string): Promise<string> {
   const patroni = new Patroni(plan, entranceScope(plan));
-  const former = aside && ` Its former contents may be in the database ${aside}.`;
-  const primary = await until(() => patroni.primary(), {
-    timeout: 30_000,
-    interval: 200,
-    onTimeout: () =>
-      new UserError(
-        `Stack ${plan.stack} lost its primary while ${database} was copied, and has no new one. That database may be incomplete.${former}`,
-      ),
-  });
-  const container = patroni.container(primary);
-  const query = "select datname as name, datconnlimit = 0 as closed from pg_database where datname = any($1)";
-  const { rows } = await withConnection(container, (client) => client.query(query, [[database, aside]]));
-  const [present, renamed] = [database, aside].map((wanted) => rows.find(({ name }) => name === wanted));
-  // Where the former database has its name again, a connection limit of 0 is its own.
-  if (!renamed && (aside || !present?.closed)) return "Nothing was changed.";
-  const [name, formerName] = [database, aside].map(pg.escapeIdentifier);
-  const undo = [
-    ...(present ? [`drop database ${name} with (force)`] : []),
-    ...(renamed
-      ? [`alter database ${formerName} rename to ${name}`, `alter database ${name} allow_connections true`]
-      : []),
-  ];
-  const found = [
-    ...(present
-      ? [`The database that is now named ${database} is ${present.closed ? "incomplete" : "not the restored one"}.`]
-      : []),
-    ...(renamed ? [`The former contents are in the database ${aside}.`] : []),
-  ];
-  return `${found.join(" ")} To undo this: ${psqlCommand(container.commands.psql, "postgres", undo)}`;
+  try {
+    const primary = await until(() => patroni.primary(), {
+      timeout: 30_000,
+      interval: 200,
+      onTimeout: () => new Error("there is no primary"),
+    });
+    const container = patroni.container(primary);
+    const query = "select datname as name, datconnlimit = 0 as closed from pg_database";
+    const { rows } = await withConnection(container, (client) => client.query<DatabaseState>(query));
+    return describeFailedCopy(rows, { database, aside }, container.commands.psql);
+  } catch (error) {
+    const former = aside && ` Its former contents may be in the database ${aside}.`;
+    return `Database ${database} may be incomplete; that could not be checked: ${(error as Error).message}.${former}`;
+  }
 }

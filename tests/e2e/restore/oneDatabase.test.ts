@@ -65,6 +65,9 @@ test("a dropped database is reported, not recreated, and comes back with its las
     `create function half(int) returns int immutable return $1 / 2;
      create function doubled(int) returns int immutable language plpgsql as 'begin return half(4 * $1); end';
      alter table item add twice int generated always as (doubled(id)) stored, add primary key (id)`,
+    // This path would let the owner's `abs` replace PostgreSQL's, which a dump names without its schema.
+    `create index absolute on item (abs(id));
+     create function abs(int) returns int immutable return 0; alter database shop set search_path = public, pg_catalog`,
   );
   await sql(
     "shop",
@@ -87,8 +90,11 @@ test("a dropped database is reported, not recreated, and comes back with its las
     "show timezone",
     "select encode(lo_get(4711), 'escape')",
     "select 'a' < 'B'",
+    "select pg_get_indexdef('absolute'::regclass, 1, false)",
   ];
-  expect(await sql("shop", ...restored, "alter table item add name text")).toBe("1001|2002\nAsia/Tokyo\nkept\nt");
+  expect(await sql("shop", ...restored, "alter table item add name text")).toBe(
+    "1001|2002\nAsia/Tokyo\nkept\nt\npg_catalog.abs(id)",
+  );
   expect(await sql("app", "table later")).toBe("1");
   await cluster.up();
 });
