@@ -20,7 +20,7 @@ if (usesDocker) {
 } else {
   process.env.HOME = join(cache, "empty-home");
   mkdirSync(process.env.HOME, { recursive: true });
-  // The user's ~/.gitconfig may be what allows a checkout that belongs to somebody else.
+  // The user's ~/.gitconfig may be what allows a checkout that another user owns.
   Object.assign(process.env, {
     GIT_CONFIG_COUNT: "1",
     GIT_CONFIG_KEY_0: "safe.directory",

@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { existsSync, mkdtempDisposableSync, readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { say } from "../../src/apply/environment.ts";
 import { UserError } from "../../src/core/userError.ts";
 import { changedSince, selectByChanges } from "./changes.ts";
 import { readDurations, recordDurations } from "./durations.ts";
@@ -13,7 +14,6 @@ import { shardsOf } from "./shards.ts";
 
 // `npm test` and `npm run test:all`: chooses test files, runs vitest, and ends with one line of counts.
 
-const say = (line: string) => void process.stderr.write(`${line}\n`);
 const withoutDocker = ["--project=unit", "--project=golden"];
 
 /** Vitest's arguments that select the tests; undefined if there is none to run. */
@@ -22,7 +22,8 @@ function selection({ all, shard, changed }: Options): readonly string[] | undefi
   let files = containerTests();
   if (changed !== undefined) {
     const { selected, shared } = selectByChanges(changedSince(changed), files);
-    if (shared.length > 0) say(`All features use ${shared.join(", ")}: only the smoke tests are added for that.`);
+    if (shared.length > 0)
+      say(`Changed, and shared by all features: ${shared.join(", ")}. These select the smoke tests only.`);
     files = selected;
   }
   if (shard !== undefined) files = shardsOf(files, readDurations(), shard.count)[shard.number - 1]!;

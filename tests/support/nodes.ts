@@ -1,7 +1,7 @@
 import type { TestCluster } from "./cluster.ts";
 import { until } from "./until.ts";
 
-/** What happens to repositories, and to clusters while they are backed up. */
+/** The stack config of a cluster with one standby. */
 export const two = { nodes: [{ name: "pg-1" }, { name: "pg-2" }] };
 
 export const other = (node: string) => (node === "pg-1" ? "pg-2" : "pg-1");

@@ -1,5 +1,5 @@
-import { randomInt } from "node:crypto";
 import { basename } from "node:path";
+import fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { readBackups } from "../../../src/backups/readBackups.ts";
 import { paths } from "../../../src/core/paths.ts";
@@ -28,14 +28,15 @@ describe("one cluster", () => {
     const [info] = JSON.parse(await cluster.shell("backup", "pgbackrest info --output=json"));
     const wal = "-name '*[0-9A-F]-*.zst'";
     const list = `cd ${repository}; find backup archive -type f \\( -path '*/bundle/*' -o ${wal} \\)`;
-    const all = (await cluster.shell("backup", list)).trim().split("\n");
+    const all = (await cluster.shell("backup", list)).trim().split("\n").toSorted();
     const files = all.filter((file) => file.startsWith("backup") || basename(file) >= info.backup[0].archive.start);
     const missed: string[] = [];
-    for (let damage = 0; damage < 10; damage++) {
-      const file = files[randomInt(files.length)]!;
+    const choices = fc.sample(fc.noBias(fc.tuple(fc.nat(), fc.nat())), { seed: 1, numRuns: 10 });
+    for (const [damage, [which, where]] of choices.entries()) {
+      const file = files[which % files.length]!;
       const place = `${repository}/${file}`;
       const size = Number(await cluster.shell("backup", `cp -p ${place} /tmp/kept; stat -c %s ${place}`));
-      const offset = randomInt(size);
+      const offset = where % size;
       const [kind, script] = [
         ["a byte changed", `printf '\\x5a\\xa5' | dd of=${place} bs=1 seek=${offset} conv=notrunc status=none`],
         ["cut off", `truncate -s ${offset} ${place}`],

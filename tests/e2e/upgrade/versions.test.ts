@@ -1,12 +1,7 @@
-import Docker from "dockerode";
 import { describe, expect, test } from "vitest";
 import { formerVersion, versions } from "../../../src/core/postgres/versions.ts";
-import { buildImage, imageOf } from "../../../src/place/buildImage.ts";
-import { ThrowAwayContainer } from "../../../src/place/throwAway.ts";
-import { ensureBaseImage } from "../../../src/toolchain/baseImage.ts";
-import { createProgress } from "../../../src/toolchain/run.ts";
+import { startImage } from "../../support/image.ts";
 import { doMainJob, drillUpgrade } from "../../support/mainJob.ts";
-import { provideDebian } from "../../support/newerDebian.ts";
 
 /** What the check of a stack file knows, asked in the image. Extensions' parameters have a dot in their names. */
 const catalogue = `select json_build_object(
@@ -22,12 +17,8 @@ const listed = (name: string, entries: readonly unknown[]) =>
 
 describe.each(versions)("PostgreSQL %i", (version) => {
   test("what it says of itself is what stack files are checked with: `vitest --update` writes that down", async () => {
-    await provideDebian(version);
-    await ensureBaseImage(createProgress());
-    const image = imageOf({ stack: "catalogue", postgres: version });
-    await buildImage(new Docker(), image, () => {});
-    await using errand = await ThrowAwayContainer.start({ stack: "catalogue", purpose: "ask", image: image.name });
-    const said = await errand.container.run(["bash", "-ec", script], catalogue);
+    await using server = await startImage(version);
+    const said = await server.container.run(["bash", "-ec", script], catalogue);
     const { version: minor, extensions, parameters } = JSON.parse(said);
     // Minor releases come every few months, and nothing depends on their number.
     const text = `{\n  "released": ${/^[\d.]+$/.test(minor)},\n${listed("extensions", extensions)},\n${listed("parameters", parameters)}\n}\n`;
