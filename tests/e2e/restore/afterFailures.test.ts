@@ -1,4 +1,3 @@
-import Docker from "dockerode";
 import { expect, test } from "vitest";
 import { Container } from "../../../src/place/container.ts";
 import { withConnection } from "../../../src/place/sql.ts";
@@ -15,9 +14,9 @@ test("the primary dies while it is backed up, and every moment before and after 
   await using cluster = await startCluster("quorum", two);
   const primary = await cluster.primary();
   await cluster.sql(primary, "create table t as select g, md5(g::text) from generate_series(1, 1000000) g", "app");
-  const cutOff = cluster.try("backup", "--full");
-  const begun = async () => (await cluster.run("backups")).stdout.includes("full backup") || undefined;
-  await until(begun, { timeout: 60_000, interval: 50, onTimeout: () => new Error("no backup begins") });
+  const begun = Promise.withResolvers<void>();
+  const cutOff = cluster.disturb("full backup\n", () => begun.resolve(), "backup", "--full");
+  expect(await Promise.race([begun.promise, cutOff]), "the command ended before a backup began").toBeUndefined();
   const [row] = await cluster.sql<{ now: string }>(primary, "select clock_timestamp()::text as now");
   await cluster.sql(primary, "drop table t; select pg_switch_wal()", "app");
   await cluster.container(primary).handle.kill();
@@ -35,33 +34,31 @@ test("the primary dies while it is backed up, and every moment before and after 
   expect(rows).toEqual([{ rows: 1_000_000 }]);
 });
 
-test("where only the backups are left, `up` makes no empty database beside them", async () => {
+test("all data is gone, from a running cluster or after `destroy`: `up` makes no empty one, and the backups bring it back", async () => {
   await using cluster = await startCluster("async", two);
-  await cluster.run("backup");
-  await cluster.run("destroy", "--yes");
-  await Promise.all(cluster.plan.nodes.map(({ keeps: { volume } }) => new Docker().getVolume(volume).remove()));
-  const { exitCode, stdout, stderr } = await cluster.try("up", "--yes");
-  expect([exitCode, stdout + stderr]).toEqual([1, expect.stringMatching(/There is no data .+ restore/)]);
-  await cluster.run("restore", "--in-place", "--yes");
-  expect(await faultOf(cluster, "backup")).toBe(undefined);
-});
-
-test("all data is gone from a running cluster: `up` makes no empty one, and the backups bring it back", async () => {
-  await using cluster = await startCluster("async", two);
+  const refusal = async () => {
+    const { exitCode, stdout, stderr } = await cluster.try("up", "--yes");
+    expect(exitCode).toBe(1);
+    return stdout + stderr;
+  };
+  const removeData = () => Promise.all(nodes.map((node) => cluster.removeVolume(`${node}-data`)));
+  const restoredRows = async () => {
+    await cluster.run("restore", "--in-place", "--yes");
+    return cluster.sql(await cluster.primary(), "select id from t", "app");
+  };
   await cluster.sql(await cluster.primary(), "create table t as select 1 as id", "app");
   await cluster.run("backup");
-  for (const {
-    container,
-    keeps: { volume },
-  } of cluster.plan.nodes) {
-    await new Container(container).handle.remove({ force: true });
-    await new Docker().getVolume(volume).remove();
-  }
-  const { exitCode, stdout, stderr } = await cluster.try("up", "--yes");
-  expect(exitCode).toBe(1);
-  expect(stdout + stderr).toMatch(/The data of pg-1, pg-2 is gone/);
-  await cluster.run("restore", "--in-place", "--yes");
-  expect(await cluster.sql(await cluster.primary(), "select id from t", "app")).toEqual([{ id: 1 }]);
+
+  await cluster.run("destroy", "--yes");
+  await removeData();
+  expect(await refusal()).toMatch(/There is no data .+ restore/);
+  expect(await restoredRows()).toEqual([{ id: 1 }]);
+  expect(await faultOf(cluster, "backup")).toBe(undefined);
+
+  await Promise.all(nodes.map((node) => cluster.container(node).handle.remove({ force: true })));
+  await removeData();
+  expect(await refusal()).toContain("The data of pg-1, pg-2 is gone");
+  expect(await restoredRows()).toEqual([{ id: 1 }]);
 });
 
 /** What a change of leader leaves behind shows only much later, when PostgreSQL reuses its files and then needs them all. */
