@@ -64,7 +64,7 @@ export async function restoreDatabase(options: RestoreDatabaseOptions): Promise<
   const failure = await copyDatabase(copy.container, primary.container, { database, aside, limit });
   if (failure !== undefined) {
     throw new UserError(
-      `Database ${database} could not be copied:\n${failure}\n${await describeState(plan, database, aside)}\nRemove that cause and repeat the command, or restore the whole cluster as a new stack with --as NEW, and \`import\` the database from there.`,
+      `Database ${database} could not be copied:\n${failure}\n${await describeState(plan, database, aside)}\nRemove that cause and repeat the command, or restore the whole cluster as a new stack with --as NEW, and copy the database from there: ${run("import")} --stack ${stack} --from URL --into NAME`,
     );
   }
   process.stdout.write(`Database ${database} is restored. The other databases were not touched.\n`);

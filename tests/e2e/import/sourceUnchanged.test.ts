@@ -86,7 +86,7 @@ const moments = {
 };
 
 test("a source that can't be followed is refused, and each table can be written to as before", async () => {
-  await client.query(`create table log (payload json); alter table log replica identity full;
+  await client.query(`create table log (payload json);
     alter table ranks replica identity default; update ranks set id = id`);
   const refused = await cluster.try(...follow());
   expect(refused.exitCode).toBe(1);
@@ -106,6 +106,7 @@ test("a source that can't be followed is refused, and each table can be written 
   );
   for (const { table } of rows) await client.query(`begin; delete from ${table} where false; rollback`);
   await cluster.run("import", "--finish");
+  expect(await cluster.sql("pg-1", "table log", "app")).toEqual([{ payload: { a: 2 } }]);
   await client.query("alter database shop reset default_transaction_read_only; drop table log");
   await cluster.sql("pg-1", "drop owned by app cascade", "app");
   await expectAsBefore();
