@@ -8,6 +8,8 @@ import logging
 import socket
 import threading
 import time
+from collections.abc import Callable
+from typing import Any
 from urllib.parse import urlparse
 
 import certificate
@@ -226,6 +228,21 @@ def no_vote_while_replaying(fetch, self, member):
     return status.unknown(member) if is_early else status
 
 
+def ignore_ineligible_node_ahead(fetch: Callable[[Any, Any], Any], self: Any, member: Any) -> Any:
+    """In an election, a standby yields to any node with a higher WAL position. But Patroni never promotes a node that is on an
+    earlier timeline, or missing from /failsafe, as a former primary is after a second failure. The cluster would stay without a
+    primary, so such a node counts as unreachable: it holds up no election, and has no vote in a quorum."""
+    status = fetch(self, member)
+    if not status.in_recovery or not self.cluster.is_unlocked() or self.cluster.failover:
+        return status
+    failsafe = self.dcs.failsafe if self.is_failsafe_mode() else None
+    is_unlisted = bool(failsafe) and member.name not in failsafe
+    is_on_earlier_timeline = self.check_timeline() and 0 < (status.timeline or 0) < self.cluster.timeline
+    if (is_unlisted or is_on_earlier_timeline) and status.wal_position > self.state_handler.last_operation():
+        return status.unknown(member)
+    return status
+
+
 def ask_seldom():
     """A standby's timeline changes only when it follows another primary. To ask for it takes a connection, and each node that may lead asks
     again and again."""
@@ -286,6 +303,7 @@ def apply(start_server):
     wrap(ha.Ha, "fetch_node_status", believe_the_right_node)
     wrap(RestApiHandler, "get_postgresql_status", say_if_replaying)
     wrap(ha.Ha, "fetch_node_status", no_vote_while_replaying)
+    wrap(ha.Ha, "fetch_node_status", ignore_ineligible_node_ahead)
     wrap(ha.Ha, "manual_failover_process_no_leader", note_forced_failover)
     wrap(ha.Ha, "follow", look_again_for_lost_rows())
     wrap(Postgresql, "replica_cached_timeline", ask_seldom())
@@ -325,7 +343,8 @@ def run_with_changes(run, patroni):
 
 def expect_what_is_used(patroni):
     """Later on, and by no function that replaces another: there, a change of Patroni's would come to light only in an emergency."""
-    expect(patroni.ha, "_leader_expiry", "sync_mode_is_active", "set_is_leader")
+    expect(patroni.ha, "_leader_expiry", "sync_mode_is_active", "set_is_leader", "is_failsafe_mode", "check_timeline")
+    expect(patroni.dcs, "failsafe")
     expect(patroni.ha._rewind, "_postgresql", "trigger_check_diverged_lsn")
     expect(Cluster.empty().status, "last_lsn")
     expect(patroni.request, "_pool")

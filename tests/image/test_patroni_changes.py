@@ -50,6 +50,30 @@ class Votes(unittest.TestCase):
                 self.assertIs(patroni_changes.say_if_replaying(lambda *_: {}, handler)["replays"], expected)
 
 
+class NodeAhead(unittest.TestCase):
+    """pg-1, at position 200, is asked in an election on timeline 2."""
+
+    def is_counted(self, timeline: int, failsafe: list[str], own_position: int = 100, failover: Any = None) -> bool:
+        answer = {"role": "replica", "timeline": timeline, "xlog": {"received_location": 200}}
+        ha = mock.Mock(is_synchronous_mode=lambda: False, cluster=mock.Mock(timeline=2, failover=failover))
+        ha.dcs.failsafe = dict.fromkeys(failsafe, "")
+        ha.state_handler.last_operation.return_value = own_position
+        ha.patroni.request.return_value.data = json.dumps(answer).encode()
+        return Ha.fetch_node_status(ha, Member(1, "pg-1", None, {"api_url": "https://pg-1:8008"})).reachable
+
+    def test_others_yield_to_a_node_that_can_be_promoted(self) -> None:
+        self.assertTrue(self.is_counted(2, ["pg-1", "pg-2"]))
+        self.assertTrue(self.is_counted(2, []))
+
+    def test_a_node_that_cannot_be_promoted_holds_up_no_election(self) -> None:
+        self.assertFalse(self.is_counted(1, ["pg-1", "pg-2"]))
+        self.assertFalse(self.is_counted(2, ["pg-2"]))
+
+    def test_such_a_node_still_votes_if_it_is_not_ahead_and_can_be_named_in_a_manual_failover(self) -> None:
+        self.assertTrue(self.is_counted(1, ["pg-2"], own_position=200))
+        self.assertTrue(self.is_counted(1, ["pg-2"], failover=mock.Mock()))
+
+
 class SynchronousStandbys(unittest.TestCase):
     def written(self, names: str) -> dict[str, str]:
         handler = mock.MagicMock(_config={"custom_conf": "base.conf"})

@@ -78,6 +78,28 @@ test("a standby that crashed with more than its new primary has comes back, and 
   expect(await kept(cluster, ahead)).toHaveLength(1);
 });
 
+test("a former primary with more WAL on an earlier timeline does not keep a standby from being promoted", async () => {
+  await using cluster = await startCluster("async", { backups: { enabled: false } });
+  const handle = (name: string) => cluster.container(name).handle;
+  const former = await cluster.primary();
+  await handle(former).kill();
+  const next = await leads(cluster);
+  const standby = ["pg-1", "pg-2", "pg-3"].find((name) => name !== former && name !== next)!;
+  await cluster.sql(next, "create table after_failover as select 1 as id", "app");
+  const rows = () => cluster.sql(standby, "table after_failover", "app");
+  await expect.poll(rows, { timeout: 60_000 }).toEqual([{ id: 1 }]);
+  for (const name of [standby, next]) await handle(name).kill();
+
+  // Its crash recovery ends in the next WAL file, beyond the standby's position.
+  await handle(former).start();
+  const position = "select from pg_is_in_recovery() standby where standby and pg_last_wal_replay_lsn() is not null";
+  await expect.poll(() => cluster.sql(former, position), { timeout: 60_000 }).toHaveLength(1);
+  await handle(standby).start();
+  expect(await leads(cluster)).toBe(standby);
+  await follows(cluster, former);
+  expect(await cluster.sql(former, "table after_failover", "app")).toEqual([{ id: 1 }]);
+});
+
 test("without backups, a former primary that has missed too much is cloned, though it never gets to answer", async () => {
   await using cluster = await startCluster("async", {
     nodes: [{ name: "pg-1" }, { name: "pg-2" }],
