@@ -18,5 +18,10 @@ export function recordData(stack: string, database: string): void {
 export const recordedData = (stack: string): string | undefined =>
   ifFileExists(() => readFileSync(fileOf(stack), "utf8"));
 
+/** This checkout's copy of the cluster record. `destroy` removes the original with the arbiters' volumes, but keeps the data. */
+export const clusterRecordCopyOf = (stack: string): string => join(dirname(fileOf(stack)), "cluster.json");
+
 /** Called when the user has deleted the data on purpose. */
-export const forgetData = (stack: string): void => rmSync(fileOf(stack), { force: true });
+export function forgetData(stack: string): void {
+  for (const file of [clusterRecordCopyOf(stack), fileOf(stack)]) rmSync(file, { force: true });
+}

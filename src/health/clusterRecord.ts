@@ -1,11 +1,17 @@
+import { mkdirSync, readFileSync } from "node:fs";
+import { dirname } from "node:path";
+import { clusterRecordCopyOf } from "../cluster/dataRecord.ts";
 import { containerOf } from "../docker/clusterContainers.ts";
 import { type Container, ignoreUnreachableHost } from "../docker/container.ts";
 import { Shell } from "../docker/shell.ts";
 import type { Declared } from "../model/change.ts";
-import { containersWithRole } from "../model/clusterPlan.ts";
+import { type ClusterPlan, containersWithRole } from "../model/clusterPlan.ts";
+import type { ClusterSpec } from "../model/clusterSpec.ts";
 import { paths } from "../model/paths.ts";
 import { planCluster } from "../plan/planCluster.ts";
 import { specEnvironment, specFromEnvironment } from "../plan/recordedSpec.ts";
+import { ifFileExists } from "../util/project.ts";
+import { replaceFile } from "../util/replaceFile.ts";
 
 /**
  * The last applied spec, without secrets, stored in each arbiter's volume. It is read by commands that find no stack
@@ -27,6 +33,9 @@ export async function writeClusterRecord({ plan, spec, found }: ClusterRecord): 
     if (result) arbiter.stdoutOrThrow(["printf"], result);
   });
   await Promise.all(writes);
+  const copy = clusterRecordCopyOf(plan.stack);
+  mkdirSync(dirname(copy), { recursive: true });
+  replaceFile(copy, text);
 }
 
 /** Undefined if the cluster does not exist, or an earlier release created it. The arbiter need not be running. */
@@ -45,4 +54,11 @@ export async function findClusterRecord({ plan }: Pick<Declared, "plan">): Promi
     if (record) return record;
   }
   return undefined;
+}
+
+/** What the last `up` declared for the existing data, even if the cluster has been destroyed or has lost etcd's volume since. */
+export async function findLastAppliedSpec(plan: ClusterPlan): Promise<ClusterSpec | undefined> {
+  const record = await findClusterRecord({ plan });
+  if (record) return record.spec;
+  return ifFileExists(() => specFromEnvironment(JSON.parse(readFileSync(clusterRecordCopyOf(plan.stack), "utf8"))));
 }

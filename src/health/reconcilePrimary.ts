@@ -6,7 +6,7 @@ import { ensureDatabase } from "../features/databases/create.ts";
 import { type ClusterPlan, isClientScope, type ScopePlan } from "../model/clusterPlan.ts";
 import type { Secrets } from "../model/secrets.ts";
 import type { Connections } from "../postgres/connections.ts";
-import { findClusterRecord } from "./clusterRecord.ts";
+import { findLastAppliedSpec } from "./clusterRecord.ts";
 import { runtimeFeatures } from "./runtimeFeatures.ts";
 
 /** Reconciles one Patroni cluster with the stack file: etcd members, roles, databases, and the objects of each feature. */
@@ -22,7 +22,7 @@ export async function reconcilePrimary(
   if (isClientScope(plan, scope.name)) await removeStaleEtcdMembers(plan, repair);
   const withClient: PrimaryContext["withClient"] = (work, database) => connections.use(container, work, database);
   const passwords = secrets?.roles ?? {};
-  const lastApplied = async () => (await findClusterRecord({ plan }))?.spec;
+  const lastApplied = () => findLastAppliedSpec(plan);
   const primary = {
     plan,
     scope,

@@ -172,3 +172,17 @@ test("a dropped extension, a role with granted rights, and the application's own
   expect(await sql("app", "select 'A'::citext = 'a', to_regclass('later') is null")).toBe("t|t");
   await cluster.run("status");
 });
+
+test("`destroy` and `up` do not replace a dropped database with an empty one, and the printed command restores it", async () => {
+  await cluster.sql("pg-1", "drop database synapse with (force)");
+  await cluster.run("destroy", "--yes");
+  const { exitCode, stdout } = await cluster.try("up", "--yes");
+  expect({ exitCode, stdout }).toEqual({
+    exitCode: 1,
+    stdout: expect.stringContaining("database synapse existed after the last `up`, and is gone"),
+  });
+  expect(await names()).not.toContain("synapse");
+  await cluster.paste(/restore the database: `(.*?)`/.exec(stdout)![1]!);
+  await cluster.up();
+  expect(await sql("synapse", "table event")).toBe("1\n3");
+});
