@@ -3,10 +3,12 @@ import { forgetData } from "../cluster/dataRecord.ts";
 import { dataVolumes } from "../cluster/nodes/volumes.ts";
 import { findReachableEngines, findUnreachableHosts, listForeignContainers } from "../docker/clusterContainers.ts";
 import { isMultiHost } from "../model/addresses.ts";
-import { type ClusterPlan, containersWithRole } from "../model/clusterPlan.ts";
+import { type ClusterPlan, clientScope, containersWithRole } from "../model/clusterPlan.ts";
 import { stackConfigPath } from "../model/clusterSpec.ts";
 import { planCluster } from "../plan/planCluster.ts";
 import { loadSpecFromFile } from "../plan/stackFile/fromFile.ts";
+import { Connections } from "../postgres/connections.ts";
+import { Patroni } from "../postgres/patroni.ts";
 import { stackStateFile } from "../pulumi/backend.ts";
 import { refuseOtherProject } from "../pulumi/ownership.ts";
 import type { Prepared } from "../pulumi/prepared.ts";
@@ -20,6 +22,7 @@ import { createProgress } from "../util/progress.ts";
 import { confirm, isInteractive } from "../util/prompt.ts";
 import { UserError } from "../util/userError.ts";
 import { listRelayedDatabases } from "./import/relay.ts";
+import { listSubscribedDatabases } from "./import/subscribe.ts";
 
 export interface DestroyOptions {
   readonly stack: string;
@@ -87,8 +90,13 @@ async function refuseAttachedContainers(stack: string, engines: readonly Docker[
 }
 
 /** The source of a running import would retain WAL for this cluster until its disk is full. */
-async function refuseRunningImport(stack: string): Promise<void> {
-  const databases = await listRelayedDatabases(stack);
+async function refuseRunningImport(plan: ClusterPlan): Promise<void> {
+  const { stack } = plan;
+  await using connections = new Connections();
+  // A relay shows the import even while the nodes are down, but a cluster on several hosts has none.
+  const databases = isMultiHost(plan)
+    ? ((await new Patroni(plan, clientScope(plan)).queryPrimary(connections, listSubscribedDatabases)) ?? [])
+    : await listRelayedDatabases(stack);
   if (databases.length === 0) return;
   const commands = databases.map((name) => `  ${commandLine("import")} --stack ${stack} --into ${name} --abandon`);
   throw new UserError(
@@ -134,7 +142,7 @@ async function destroyResources(
   // `--forget` skips this check, because it is the workaround for an Engine that is gone.
   await refuseOtherEngine(prepared, stack, (await readStackState(prepared, stack)).resources);
   await refuseAttachedContainers(stack, engines);
-  if (!isMultiHost(plan)) await refuseRunningImport(stack);
+  await refuseRunningImport(plan);
   const recoveryArgs = await recoverInterrupted(prepared, stack, engines);
   const yesArgs = mustConfirm ? [] : ["--yes", "--skip-preview"];
   const code = await runPulumi(prepared, ["destroy", "--stack", stack, ...yesArgs, ...recoveryArgs, ...rest]);

@@ -59,12 +59,11 @@ export async function finish(
   const { tools, target, progress, jobs } = context;
   await tools.define("target", ...(await createImporter(target, false)));
   using targetSession = await tools.session("target");
-  const cutover =
+  const { snapshot: targetSnapshot, ...pause } =
     step === "cutOver"
       ? await cutOver(context, subscription, targetSession)
-      : { snapshot: await exportSnapshot(targetSession) };
-  if (step === "cutOver") progress.note(`Your application can write to ${target.plan.stack} now.`);
-  else progress.note("An earlier run has done the cutover. Rows written since then will be reported as differences.");
+      : await resumeCutover(context, targetSession);
+  progress.note(`Your application can write to ${target.plan.stack} now.`);
   await asSuperuser(target, dropEqualityOperators);
   using sourceSession = await tools.session("source");
   const items = await listChecksumItems(tools);
@@ -72,13 +71,13 @@ export async function finish(
   const [sourceSums, targetSums] = await progress.step("Comparing every row", (update) =>
     Promise.all([
       computeChecksums(tools, "source", snapshot, items, Math.ceil(jobs / 2)),
-      computeChecksums(tools, "target", cutover.snapshot, items, Math.ceil(jobs / 2), update),
+      computeChecksums(tools, "target", targetSnapshot, items, Math.ceil(jobs / 2), update),
     ]),
   );
   const late = await countLateChanges(tools, target);
   await stopReplication(tools, target);
   await dropImporter(target);
-  return { ...compareChecksums(sourceSums, targetSums), ...("paused" in cutover && { paused: cutover.paused }), late };
+  return { ...compareChecksums(sourceSums, targetSums), ...pause, late };
 }
 
 interface Cutover {
@@ -113,6 +112,17 @@ async function cutOver(
     );
     throw error;
   }
+}
+
+/** The earlier run may have been killed while both databases were read-only, so writes must not wait for the comparison. */
+async function resumeCutover(
+  { target, progress }: CutoverContext,
+  targetSession: PsqlSession,
+): Promise<Pick<Cutover, "snapshot">> {
+  progress.note("An earlier run has done the cutover. Rows written since then will be reported as differences.");
+  const snapshot = await exportSnapshot(targetSession);
+  await openForWrites(target);
+  return { snapshot };
 }
 
 /** The highest replication lag at which a cutover begins: the remaining changes are applied while writes are paused. */

@@ -1,7 +1,7 @@
 import { commandLine, shellQuote } from "../../util/commandLine.ts";
 import { UserError } from "../../util/userError.ts";
 import { listSubscribedDatabases, readSubscription, type Subscription } from "./subscribe.ts";
-import { findUnfinishedCopy, type Target } from "./target.ts";
+import { asSuperuser, findUnfinishedCopy, type Target } from "./target.ts";
 
 /**
  * Where the last run has left the import into one database. The import lock is held, so no other run is active.
@@ -76,7 +76,7 @@ async function describeRefusal(refusal: Refusal, target: Target, action: Action,
     return `Cannot cut over: the initial copy into ${database} was interrupted. Run --from … --follow again to start over, or --abandon.`;
   if (refusal === "notReplicating")
     return `${database} no longer replicates from ${subscription!.address}: an --abandon was interrupted, or the subscription was disabled. Nothing was changed. To end this migration, run this command with --abandon.`;
-  const others = (await listSubscribedDatabases(target)).map(
+  const others = (await asSuperuser(target, listSubscribedDatabases, "postgres")).map(
     (name) => `\n  ${commandLine("import")} --stack ${plan.stack} --into ${shellQuote(name)} --${action}`,
   );
   const advice = others.length > 0 ? `Other databases have one:${others.join("")}` : "Start one with --from … --follow";

@@ -11,7 +11,7 @@ import { UserError } from "../../util/userError.ts";
 import type { OpenSource } from "./openSource.ts";
 import { stopRelay } from "./relay.ts";
 import { removeFromSource, replicationName, temporarySlotName } from "./sourceObjects.ts";
-import { asSuperuser, importerRole, type Target } from "./target.ts";
+import { asSuperuser, findUnfinishedCopy, importerRole, openForWrites, type Target } from "./target.ts";
 
 /** The same in every target database: subscription names are per database. */
 const subscriptionName = "postgres_cluster_import";
@@ -84,10 +84,10 @@ export async function readSubscription(target: Target): Promise<Subscription | u
   return { address, enabled, ...(cutoverTimeline && { cutoverTimeline }), source: parseConninfo(conninfo) };
 }
 
-/** The databases of the target's cluster that have an import subscription. */
-export async function listSubscribedDatabases(target: Target): Promise<string[]> {
+/** The databases of a server that have an import subscription. */
+export async function listSubscribedDatabases(client: pg.Client): Promise<string[]> {
   const query = `select datname from pg_subscription join pg_database d on d.oid = subdbid where subname = '${subscriptionName}' order by 1`;
-  const { rows } = await asSuperuser(target, (client) => client.query<{ datname: string }>(query), "postgres");
+  const { rows } = await client.query<{ datname: string }>(query);
   return rows.map(({ datname }) => datname);
 }
 
@@ -146,12 +146,16 @@ export async function stopReplication(tools: ClientTools, target: Target): Promi
   await removeFromTarget(target);
 }
 
-/** Removes the target's side of the replication, without contacting the source. */
+/**
+ * Removes the target's side of the replication, without contacting the source. Without its subscription, a migration counts as
+ * ended. So the relay is removed first, and a complete copy is made writable first.
+ */
 export async function removeFromTarget(target: Target): Promise<void> {
   const subscription = await readSubscription(target);
   await asSuperuser(target, dropEqualityOperators);
-  if (subscription) await asSuperuser(target, (client) => dropSubscription(client, subscriptionName));
   await stopRelay(target);
+  if ((await findUnfinishedCopy(target)) === undefined) await openForWrites(target);
+  if (subscription) await asSuperuser(target, (client) => dropSubscription(client, subscriptionName));
   if (Object.values(subscription?.source ?? {}).some((value) => value.startsWith(`${tlsFolder}/import.`)))
     for (const node of target.nodes) await node.run(["sh", "-c", `rm -f ${tlsFolder}/import.*`]);
 }

@@ -3,8 +3,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import pg from "pg";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { withConnection } from "../../../src/postgres/connections.ts";
 import { type CommandResult, startCluster, type TestCluster } from "../../support/cluster.ts";
 import { type FormerServer, startFormerServer } from "../../support/formerServer.ts";
+import { query } from "../../support/query.ts";
 import { until } from "../../support/until.ts";
 
 /** However an online migration ends, it leaves the source server unchanged. */
@@ -148,5 +150,23 @@ test("a killed import starts over, and --abandon makes the source writable again
   await signalAt(closed, "SIGKILL", "--finish");
   const { stdout } = await cluster.run("import", "--abandon");
   expect(stdout).toContain("no longer replicates from the source");
+  await expectAsBefore();
+});
+
+test("an --abandon that is killed while the copy is still read-only can be repeated", async () => {
+  await cluster.sql("pg-1", "drop owned by app cascade", "app");
+  await cluster.run(...follow());
+  await withConnection(cluster.container("pg-1"), async (blocker) => {
+    await blocker.query("begin; lock pg_db_role_setting in exclusive mode"); // blocks `alter database … reset`
+    const waiting = async () => (await blocker.query("select from pg_locks where not granted")).rowCount;
+    const abandoning = cluster.try("import", "--abandon");
+    await expect.poll(waiting, { timeout: 60_000 }).toBe(1);
+    cluster.kill();
+    await abandoning;
+    await expect.poll(waiting, { timeout: 60_000 }).toBe(0);
+  });
+  await cluster.run("import", "--abandon");
+  const inserted = await query(await cluster.connectionString(), "insert into ranks values (7) returning id");
+  expect(inserted).toEqual([{ id: 7 }]);
   await expectAsBefore();
 });
