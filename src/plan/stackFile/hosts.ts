@@ -1,5 +1,5 @@
 import { clientHost, describeAllowedHosts, maxNodesPerHost } from "../../model/addresses.ts";
-import type { HostSpec, NodeSpec } from "../../model/clusterSpec.ts";
+import { type HostSpec, type NodeSpec, nodesWithClusterVersion } from "../../model/clusterSpec.ts";
 import type { Section } from "../../model/keys/section.ts";
 import type { keys } from "./keys.ts";
 
@@ -49,4 +49,17 @@ export function refuseTooManyNodesPerHost(root: Section<typeof keys>, nodes: rea
     if (host === undefined || hostNodes.length <= maxNodesPerHost) continue;
     root.refuse("nodes", `has ${hostNodes.length} nodes on host ${host}`, `up to ${maxNodesPerHost} nodes on a host`);
   }
+}
+
+/** Two odd or two even versions on one host would get the same ports: see `nodePorts`. */
+export function refuseSkippedVersion(root: Section<typeof keys>, nodes: readonly NodeSpec[], version: number): void {
+  const hosts = nodesWithClusterVersion(nodes).map(({ host }) => host);
+  const other = nodes.find(({ host, postgres }) => host && postgres && hosts.includes(host))?.postgres;
+  if (other === undefined || (other - version) % 2 !== 0) return;
+  root.refuse(
+    "nodes",
+    `would run PostgreSQL ${version} and ${other} on the same host and the same ports`,
+    "with `hosts`, an upgrade by one major version at a time",
+    `upgrade to ${Math.min(version, other) + 1} first`,
+  );
 }

@@ -11,7 +11,7 @@ import {
   stableNameOf,
   stackConfigPath,
 } from "../../model/clusterSpec.ts";
-import { Faults, type RawMapping } from "../../model/keys/faults.ts";
+import { type Fault, Faults, type RawMapping } from "../../model/keys/faults.ts";
 import type { Key } from "../../model/keys/key.ts";
 import { readParameters } from "../../model/keys/parameters.ts";
 import { maxNameLength, wholeNumber } from "../../model/keys/schemas.ts";
@@ -21,7 +21,7 @@ import { commandName } from "../../util/commandLine.ts";
 import { features } from "../features.ts";
 import { planCluster } from "../planCluster.ts";
 import { migrateFormat0Keys } from "./format0.ts";
-import { readHost, readHosts, refuseTooManyNodesPerHost } from "./hosts.ts";
+import { readHost, readHosts, refuseSkippedVersion, refuseTooManyNodesPerHost } from "./hosts.ts";
 import { configKeys, keys, secretKeys } from "./keys.ts";
 import { expandDottedKeys, flattenParameters } from "./normalize.ts";
 
@@ -161,6 +161,7 @@ function readNodes(root: Root, { stack, mode, resources, hosts, version }: Clust
     };
   });
   refuseTooManyNodesPerHost(root, nodes);
+  refuseSkippedVersion(root, nodes, version);
   refuseInvalidVersionMix(root, nodes, mode);
   if (nodesWithClusterVersion(nodes).length === 1 && mode !== "async") {
     const reason = mode === "quorum" ? "commits wait for a standby" : "a publisher needs a subscriber";
@@ -225,7 +226,7 @@ function readSynchronous(root: Root, nodes: number): SynchronousSpec {
   };
 }
 
-/** Refuses a node that is named like another container, and a port that is published twice on the first node's host. */
+/** Refuses a node that is named like another container, and a port that is published twice on one host. */
 function refuseCollisions(faults: Faults, spec: ClusterSpec): void {
   const { containers } = planCluster(spec);
   for (const [index, { name }] of spec.nodes.entries()) {
@@ -233,13 +234,23 @@ function refuseCollisions(faults: Faults, spec: ClusterSpec): void {
     const problem = "is the name of another container that this cluster has";
     faults.add({ path: `nodes[${index}].name`, value: name, problem, allowed: "another name" });
   }
-  const [first] = Map.groupBy(containers, ({ host }) => host).values();
-  const taken = new Map<number, string>();
-  for (const { key, external } of first!.flatMap(({ ports }) => ports)) {
-    const other = taken.get(external);
-    if (other === undefined) taken.set(external, key);
-    else faults.add({ path: key, value: external, problem: `is taken by \`${other}\``, allowed: "an unused port" });
+  // By key, because most keys publish the same port on every host.
+  const collisions = new Map<string, Fault>();
+  for (const onHost of Map.groupBy(containers, ({ host }) => host).values()) {
+    const taken = new Map<number, string>();
+    for (const { key, external } of onHost.flatMap(({ ports }) => ports)) {
+      const other = taken.get(external);
+      if (other === undefined) taken.set(external, key);
+      else
+        collisions.set(key, {
+          path: key,
+          value: external,
+          problem: `is taken by \`${other}\``,
+          allowed: "an unused port",
+        });
+    }
   }
+  for (const fault of collisions.values()) faults.add(fault);
 }
 
 function readRotation(root: Root): RotationSpec {

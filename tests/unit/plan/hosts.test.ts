@@ -36,6 +36,11 @@ test.each<[config: Record<string, unknown>, problem: string]>([
   [{ publishAddress: "10.0.0.11" }, "is set together with `hosts`"],
   [{ nodes: [1, 2, 3, 4, 5].map((number) => ({ name: `pg-${number}`, host: "a" })) }, "up to 4 nodes on a host"],
   [{ backups: { host: "x" } }, "is not among `hosts`"],
+  [{ port: 7402, backups: { host: "c" } }, "is taken by `port`"],
+  [
+    { nodes: [...nodes, ...nodes.map(({ name, host }) => ({ name: `${name}-new`, host, postgres: 19 }))] },
+    "upgrade to 18 first",
+  ],
 ])("%j is refused", (config, problem) => {
   expect(() => specOf(config)).toThrow(problem);
 });
