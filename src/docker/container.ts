@@ -254,9 +254,13 @@ export class Container {
   private throwIfStopped(exitCode: number, [command]: readonly string[], output: string): void {
     if (exitCode !== cannotExecExitCode && exitCode !== killedExitCode) return;
     const detail = output.trim() && ` (${output.trim()})`;
+    const problem =
+      exitCode === killedExitCode
+        ? `${command} was killed${detail}, as happens when the container stops or runs out of memory`
+        : `${command} could not be started${detail}`;
     throw new ContainerNotRunning(
       this.name,
-      `the container stopped while ${command} was running${detail}; \`${commandName("up")}\` starts it. ${this.logHint}`,
+      `${problem}. If the container has stopped, \`${commandName("up")}\` starts it. ${this.logHint}`,
     );
   }
 
