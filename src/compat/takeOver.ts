@@ -1,4 +1,3 @@
-import { readFileSync } from "node:fs";
 import { Container } from "../docker/container.ts";
 import { engineAt } from "../docker/engine.ts";
 import type { Change } from "../model/change.ts";
@@ -8,7 +7,7 @@ import { findBackend, stackStateFile } from "../pulumi/backend.ts";
 import type { Prepared } from "../pulumi/prepared.ts";
 import type { ProgramVariables } from "../pulumi/programVariables.ts";
 import { capturePulumi, runPulumi } from "../pulumi/runPulumi.ts";
-import { parseStackState } from "../pulumi/state.ts";
+import { readStateFile } from "../pulumi/state.ts";
 import { findLossesOnNode } from "../reconcile/losses.ts";
 import { callerPulumiHome } from "../toolchain/pulumi.ts";
 import { createProgress } from "../util/progress.ts";
@@ -48,7 +47,7 @@ export async function takeOver(prepared: Prepared, plan: ClusterPlan, variables:
 export function previewTakeOver(stack: string): string | undefined {
   const backend = findBackend(projectDir, process.env, [callerPulumiHome(projectDir, process.env)]);
   const file = stackStateFile(backend, stack);
-  if (!file?.endsWith(".json") || !isFormat0(parseStackState(readFileSync(file, "utf8")).resources)) return undefined;
+  if (!file?.endsWith(".json") || !isFormat0(readStateFile(file)?.resources ?? [])) return undefined;
   return takeOverNote(stack);
 }
 

@@ -1,7 +1,6 @@
-import { readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
-import { ifFileExists } from "../util/project.ts";
+import { readJsonFile } from "../util/jsonFile.ts";
 
 /** What this project reads of the docker command's config.json. */
 interface DockerConfig {
@@ -14,7 +13,7 @@ interface DockerConfig {
 export function readDockerConfig(env: NodeJS.ProcessEnv = process.env) {
   const folder = env.DOCKER_CONFIG || join(homedir(), ".docker");
   const file = join(folder, "config.json");
-  const config: DockerConfig = JSON.parse(ifFileExists(() => readFileSync(file, "utf8"))?.trim() || "{}");
+  const config = readJsonFile<DockerConfig>(file, "correct the file; `docker info` shows the syntax error", {}) ?? {};
   return { folder, file, config };
 }
 

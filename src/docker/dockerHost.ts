@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { ifFileExists } from "../util/project.ts";
+import { readJsonFile } from "../util/jsonFile.ts";
 import { UserError } from "../util/userError.ts";
 import { readDockerConfig } from "./dockerConfig.ts";
 
@@ -23,13 +23,16 @@ export interface DockerHost {
 export function findDockerHost(env: NodeJS.ProcessEnv): DockerHost {
   if (env.DOCKER_HOST) return { host: env.DOCKER_HOST, chosenBy: "DOCKER_HOST", source: "DOCKER_HOST" };
   const { folder, file: configFile, config } = readDockerConfig(env);
-  const readJson = (file: string) => ifFileExists(() => JSON.parse(readFileSync(file, "utf8")));
   const name = env.DOCKER_CONTEXT || config.currentContext;
   if (!name || name === "default") {
     return { host: "unix:///var/run/docker.sock", chosenBy: "default", source: "the default socket" };
   }
   const id = createHash("sha256").update(name).digest("hex");
-  const host = readJson(join(folder, "contexts", "meta", id, "meta.json"))?.Endpoints?.docker?.Host;
+  const context = readJsonFile<{ Endpoints?: { docker?: { Host?: string } } }>(
+    join(folder, "contexts", "meta", id, "meta.json"),
+    `remove the file, and create the Docker context "${name}" again`,
+  );
+  const host = context?.Endpoints?.docker?.Host;
   const selectedBy = env.DOCKER_CONTEXT ? "DOCKER_CONTEXT" : configFile;
   if (!host) {
     throw new UserError(

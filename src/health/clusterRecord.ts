@@ -1,4 +1,4 @@
-import { mkdirSync, readFileSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { clusterRecordCopyOf } from "../cluster/dataRecord.ts";
 import { containerOf } from "../docker/clusterContainers.ts";
@@ -10,7 +10,7 @@ import type { ClusterSpec } from "../model/clusterSpec.ts";
 import { paths } from "../model/paths.ts";
 import { planCluster } from "../plan/planCluster.ts";
 import { specEnvironment, specFromEnvironment } from "../plan/recordedSpec.ts";
-import { ifFileExists } from "../util/project.ts";
+import { readJsonFile } from "../util/jsonFile.ts";
 import { replaceFile } from "../util/replaceFile.ts";
 
 /**
@@ -26,7 +26,7 @@ const file = "cluster.json";
 
 export async function writeClusterRecord({ plan, spec, found }: ClusterRecord): Promise<void> {
   const text = JSON.stringify({ ...specEnvironment(spec), FOUND: found });
-  const write = `cd ${paths.etcd} && printf %s "$1" > ${file}.new && mv ${file}.new ${file}`;
+  const write = `cd ${paths.etcd} && printf %s "$1" > ${file}.new && sync ${file}.new && mv ${file}.new ${file}`;
   const writes = containersWithRole(plan, "arbiter").map(async ({ name }) => {
     const arbiter = containerOf(plan, name);
     const result = await Shell.in(arbiter).run(write, text).catch(ignoreUnreachableHost);
@@ -60,5 +60,7 @@ export async function findClusterRecord({ plan }: Pick<Declared, "plan">): Promi
 export async function findLastAppliedSpec(plan: ClusterPlan): Promise<ClusterSpec | undefined> {
   const record = await findClusterRecord({ plan });
   if (record) return record.spec;
-  return ifFileExists(() => specFromEnvironment(JSON.parse(readFileSync(clusterRecordCopyOf(plan.stack), "utf8"))));
+  const remedy = "remove the file; `up` then creates any missing database empty";
+  const copy = readJsonFile<Record<string, string>>(clusterRecordCopyOf(plan.stack), remedy);
+  return copy && specFromEnvironment(copy);
 }

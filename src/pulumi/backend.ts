@@ -1,9 +1,9 @@
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { homedir } from "node:os";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { projectName } from "../model/clusterSpec.ts";
-import { ifFileExists } from "../util/project.ts";
+import { readJsonFile } from "../util/jsonFile.ts";
 
 /** Where Pulumi keeps its state, and how that was chosen. */
 export interface Backend {
@@ -23,9 +23,13 @@ export function findBackend(project: string, env: NodeJS.ProcessEnv, homes: read
   };
   if (env.PULUMI_BACKEND_URL) return backend(env.PULUMI_BACKEND_URL, "PULUMI_BACKEND_URL");
   const files = (env.PULUMI_CREDENTIALS_PATH ? [env.PULUMI_CREDENTIALS_PATH] : homes).map((home) =>
-    ifFileExists(() => readFileSync(join(home, "credentials.json"), "utf8")),
+    readJsonFile<{ current?: string }>(
+      join(home, "credentials.json"),
+      "remove the file, and run `pulumi login` again",
+      {},
+    ),
   );
-  const login = files.map((text) => text && JSON.parse(text).current).find(Boolean);
+  const login = files.map((credentials) => credentials?.current).find(Boolean);
   if (login) return backend(login, "pulumi login");
   // Skips the storage library's sidecar files: they are not written atomically, and an incomplete one blocks the stack.
   return backend(`file://${join(project, ".pulumi-state")}?metadata=skip`, "default");

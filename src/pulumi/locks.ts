@@ -2,7 +2,8 @@ import { existsSync, readdirSync, readFileSync, readlinkSync, rmSync, statSync }
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { projectName } from "../model/clusterSpec.ts";
-import { commandLine } from "../util/commandLine.ts";
+import { commandLine, shellQuote } from "../util/commandLine.ts";
+import { readJsonFile } from "../util/jsonFile.ts";
 import type { Progress } from "../util/progress.ts";
 import { ifFileExists } from "../util/project.ts";
 import { UserError } from "../util/userError.ts";
@@ -59,9 +60,11 @@ export function readStackLocks({ folder }: Backend, stack: string): StackLock[] 
   const locks = join(folder, ".pulumi", "locks", "organization", projectName, stack);
   const names = (ifFileExists(() => readdirSync(locks)) ?? []).filter((name) => name.endsWith(".json"));
   return names.flatMap((name) => {
-    const text = ifFileExists(() => readFileSync(join(locks, name), "utf8"));
-    if (text === undefined) return []; // released just now
-    const { timestamp, ...lock } = JSON.parse(text);
+    const file = join(locks, name);
+    const remedy = `if no other command is changing stack ${stack}, remove this lock: rm ${shellQuote(file)}`;
+    const written = readJsonFile<Omit<StackLock, "takenAt"> & { timestamp: string }>(file, remedy);
+    if (written === undefined) return []; // released just now
+    const { timestamp, ...lock } = written;
     return [{ ...lock, takenAt: Date.parse(timestamp) }];
   });
 }

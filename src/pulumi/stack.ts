@@ -12,6 +12,7 @@ import { stackStateFile } from "./backend.ts";
 import { createEncryptionSalt, type Passphrase, passphraseMatches } from "./passphrase.ts";
 import type { Prepared } from "./prepared.ts";
 import { capturePulumi } from "./runPulumi.ts";
+import { readStateFile } from "./state.ts";
 
 /** What set-up needs from a stack file, without parsing the cluster's own keys. */
 export interface StackConfig {
@@ -101,7 +102,7 @@ async function hasStack(prepared: Prepared, stack: string): Promise<boolean> {
 /** The salt recorded in the state, if a passphrase encrypts it. */
 function readSaltFromState(stateFile: string): string | undefined {
   if (!stateFile.endsWith(".json")) return undefined; // compressed: Pulumi itself will add the line
-  const provider = JSON.parse(readFileSync(stateFile, "utf8")).checkpoint?.latest?.secrets_providers;
+  const provider = readStateFile(stateFile)?.secrets_providers;
   return provider?.type === "passphrase" ? provider.state?.salt : undefined;
 }
 

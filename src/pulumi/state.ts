@@ -1,4 +1,5 @@
-import { readFileSync } from "node:fs";
+import { shellQuote } from "../util/commandLine.ts";
+import { readJsonFile } from "../util/jsonFile.ts";
 import { stackStateFile } from "./backend.ts";
 import type { Prepared } from "./prepared.ts";
 import { capturePulumi } from "./runPulumi.ts";
@@ -44,11 +45,25 @@ export interface StackState {
   readonly pending: readonly PendingOperation[];
 }
 
-/** Parses a state file or the output of `pulumi stack export`. */
-export function parseStackState(text: string): StackState {
-  const { checkpoint, deployment } = JSON.parse(text);
-  const { resources, pending_operations: pending } = checkpoint?.latest ?? deployment ?? {};
-  return { resources: resources ?? [], pending: pending ?? [] };
+interface Deployment {
+  readonly resources?: readonly RecordedResource[];
+  readonly pending_operations?: readonly PendingOperation[];
+  readonly secrets_providers?: { readonly type: string; readonly state?: { readonly salt?: string } };
+}
+
+const stateOf = (deployment: Deployment | undefined): StackState => ({
+  resources: deployment?.resources ?? [],
+  pending: deployment?.pending_operations ?? [],
+});
+
+/** Parses the output of `pulumi stack export`. */
+export const parseStackState = (text: string): StackState => stateOf(JSON.parse(text).deployment);
+
+/** Reads an uncompressed state file of a file backend. Undefined before the stack's first update. */
+export function readStateFile(file: string): Deployment | undefined {
+  const copy = `cp ${shellQuote(`${file}.bak`)} ${shellQuote(file)}`;
+  const remedy = `the cluster does not need this file to run. Restore Pulumi's previous state, and then run \`up\`: ${copy}`;
+  return readJsonFile<{ checkpoint?: { latest?: Deployment } }>(file, remedy)?.checkpoint?.latest;
 }
 
 /** Undefined if a file backend has no such stack, or if reading the state needs the Pulumi CLI and `prepared` has none. */
@@ -62,6 +77,6 @@ export async function findStackState(prepared: Prepared, stack: string): Promise
 /** The state of an existing stack: from the state file if possible, which is instant; otherwise from `pulumi stack export`. */
 export async function readStackState(prepared: Prepared, stack: string): Promise<StackState> {
   const file = stackStateFile(prepared.backend, stack);
-  if (file?.endsWith(".json")) return parseStackState(readFileSync(file, "utf8"));
+  if (file?.endsWith(".json")) return stateOf(readStateFile(file));
   return parseStackState(await capturePulumi(prepared, ["stack", "export", "--stack", stack]));
 }

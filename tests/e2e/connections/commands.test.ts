@@ -74,7 +74,7 @@ const awaitSleepers = (count: number) =>
   });
 
 test("on a terminal, Ctrl-C cancels the statement; when the terminal is closed, no session, lock or password is left", async () => {
-  const command = `exec ${process.execPath} src/cli/main.ts psql --stack ${cluster.name}`;
+  const command = `stty rows 24 cols 80; exec ${process.execPath} src/cli/main.ts psql --stack ${cluster.name}`;
   const terminal = spawn("script", ["-qec", command, "/dev/null"], {
     cwd: cluster.directory,
     env: environmentOfCopy(),
@@ -91,6 +91,12 @@ test("on a terminal, Ctrl-C cancels the statement; when the terminal is closed, 
     const visible = await cluster.shell("pg-2", "cat /proc/$(pgrep -nxf psql)/{environ,cmdline}");
     expect(visible).toContain("PGUSER=app");
     expect(visible).not.toContain(password);
+    // A result that is longer than the screen goes through the pager.
+    terminal.stdin.write("select 'line ' || generate_series(1, 500);\r");
+    await shows("line 1");
+    screen = "";
+    terminal.stdin.write("q");
+    await shows("app=> ");
     terminal.stdin.write("select pg_sleep(600);\r");
     await awaitSleepers(1);
     terminal.stdin.write("\x03");

@@ -1,5 +1,14 @@
 import { execFile, spawnSync } from "node:child_process";
-import { appendFileSync, cpSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  cpSync,
+  mkdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  truncateSync,
+  writeFileSync,
+} from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -93,6 +102,17 @@ test("a container does not release the lock of a run that it can't see", () => {
   expect(from(cluster.directory, [], ["up", "--yes"]).printed).toMatch(
     /was killed \(process 4194303\): releasing its lock/,
   );
+});
+
+test("a truncated state file is named, and the printed command recovers the state with the same passwords", async () => {
+  const login = await cluster.connectionString();
+  truncateSync(join(cluster.directory, `.pulumi-state/.pulumi/stacks/postgres-cluster/${cluster.name}.json`), 1000);
+  const { exitCode, stderr } = await cluster.try("up", "--yes");
+  expect({ exitCode, stderr }).toEqual({ exitCode: 1, stderr: expect.stringContaining(".json is not valid JSON.") });
+  await cluster.paste(/cp '.*/.exec(stderr)![0]);
+  await cluster.up();
+  expect(await cluster.connectionString()).toBe(login);
+  expect((await cluster.run("preview")).stdout).toMatch(unchanged);
 });
 
 test("after a refresh by Pulumi, commands read its state", async () => {

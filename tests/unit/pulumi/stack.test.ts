@@ -20,7 +20,7 @@ import { isStale, listPulumiProcesses, readStackLocks, removeEmptySidecars } fro
 import { createEncryptionSalt, findPassphrase, passphraseMatches } from "../../../src/pulumi/passphrase.ts";
 import type { Prepared } from "../../../src/pulumi/prepared.ts";
 import { diagnoseSecretsFailure, ensureStack, readStackConfig, withSalt } from "../../../src/pulumi/stack.ts";
-import { parseStackState } from "../../../src/pulumi/state.ts";
+import { parseStackState, readStackState } from "../../../src/pulumi/state.ts";
 import { createProgress } from "../../../src/util/progress.ts";
 
 let project: string;
@@ -124,14 +124,28 @@ describe("a stack's config file", () => {
   });
 });
 
+function readFromFile(text: string) {
+  const stacks = join(project, ".pulumi/stacks/postgres-cluster");
+  mkdirSync(stacks, { recursive: true });
+  writeFileSync(join(stacks, "quorum.json"), text);
+  return readStackState({ backend: { folder: project } } as Prepared, "quorum");
+}
+
 test.each([
-  ["a state file", (latest: object) => ({ checkpoint: { latest } })],
-  ["an export", (latest: object) => ({ deployment: latest })],
-])("resources and interrupted operations are read from %s", (_source, state) => {
+  ["a state file", (latest: object) => readFromFile(JSON.stringify({ checkpoint: { latest } }))],
+  ["an export", async (deployment: object) => parseStackState(JSON.stringify({ deployment }))],
+])("resources and interrupted operations are read from %s", async (_source, read) => {
   const [resources, pending] = [[{ urn: "urn:net", id: "net" }], [{ type: "creating", resource: { urn: "urn:pg-1" } }]];
-  const parsed = (latest: object) => parseStackState(JSON.stringify(state(latest)));
-  expect(parsed({ resources, pending_operations: pending })).toEqual({ resources, pending });
-  expect(parsed({ pending_operations: null })).toEqual({ resources: [], pending: [] });
+  expect(await read({ resources, pending_operations: pending })).toEqual({ resources, pending });
+  expect(await read({ pending_operations: null })).toEqual({ resources: [], pending: [] });
+});
+
+test.each([
+  ["", "empty"],
+  ['{"checkpoint": {', "not valid JSON"],
+  ["\0\0\0", "not valid JSON"],
+])("a state file with %j is not taken for a stack without resources", async (text, problem) => {
+  await expect(readFromFile(text)).rejects.toThrow(`quorum.json is ${problem}.\nWhat to do`);
 });
 
 describe("a lock on a stack", () => {
@@ -171,6 +185,8 @@ describe("a lock on a stack", () => {
     writeFileSync(join(locks, "id.json"), JSON.stringify({ ...written, timestamp: "2026-01-01T12:00:00Z" }));
     const backend = { url: "", chosenBy: "default", folder: project } as const;
     expect([readStackLocks(backend, "quorum"), readStackLocks(backend, "async")]).toEqual([[lock], []]);
+    writeFileSync(join(locks, "id.json"), "");
+    expect(() => readStackLocks(backend, "quorum")).toThrow(`remove this lock: rm '${locks}/id.json'`);
   });
 });
 
