@@ -83,17 +83,20 @@ class Target(Case):
 
 
 class DroppedDatabase(Case):
-    def find(self, name: str) -> str:
+    def find(self, name: str, oid: int | None = None) -> str:
         listed = json.dumps([{"backup": [{"database-ref": [{"oid": 16400, "name": "shop"}]}]}])
         drops = {file_name(2, 20): ("0/14000100", 16400), file_name(2, 22): ("0/16000100", 16999)}
         record = "rmgr: Database, prev {}, desc: DROP dir 1663/{}"
         self.archive.records = lambda file, _: [record.format(*drops[file])] if file in drops else []
         self.archive.local_path = lambda file: f"/nonexistent/{file}"
         with mock.patch.object(restore, "pgbackrest", return_value=listed):
-            return restore.find_drop(self.archive, TIMELINES, BACKUPS, name, lambda _: None)
+            return restore.find_drop(self.archive, TIMELINES, BACKUPS, name, lambda _: None, oid)
 
     def test_is_found_by_its_oid_though_another_one_was_dropped_later(self) -> None:
         self.assertEqual(self.find("shop"), "0/14000100")
+
+    def test_that_has_taken_the_name_of_another_is_found_by_its_own_oid(self) -> None:
+        self.assertEqual(self.find("shop", 16999), "0/16000100")
 
     def test_that_no_backup_knows_is_the_last_unknown_one(self) -> None:
         self.assertEqual(self.find("younger"), "0/16000100")

@@ -104,9 +104,11 @@ def restore_server(stanza: str, data: str, options: list[str], log: Log) -> str 
         shutil.rmtree(staging_folder(data), ignore_errors=True)
 
 
-def restore_to_target(stanza: str, data: str, options: list[str], log: Log) -> tuple[Server, str]:
+def restore_to_target(
+    stanza: str, data: str, options: list[str], log: Log, oid: int | None = None
+) -> tuple[Server, str]:
     """Restores the last backup in the target's history, and returns the server and the time reached. pgBackRest alone would follow the
-    newest timeline."""
+    newest timeline. `oid`: that of the database in `--before-drop`, if an earlier attempt has found it."""
     requested = dict(each.removeprefix("--").split("=", 1) for each in options if each != FOLLOWS)
     require_reachable(stanza)
     backups = info(stanza)["backup"]
@@ -114,7 +116,7 @@ def restore_to_target(stanza: str, data: str, options: list[str], log: Log) -> t
         roots = history_roots(backups)
         timelines = cut_ancestors(archive.timelines(), roots)
         if dropped_name := requested.get("before-drop"):
-            at = find_drop(archive, timelines, backups, dropped_name, log)
+            at = find_drop(archive, timelines, backups, dropped_name, log, oid)
             requested = {**requested, "type": "lsn", "target": at, "target-action": "promote"}
         target = find_target(archive, timelines, requested, FOLLOWS in options, log)
         newest = None if target.stops else newest_commit(timelines, target.timeline, archive.last_commit)
@@ -129,6 +131,11 @@ def restore_to_target(stanza: str, data: str, options: list[str], log: Log) -> t
     size = backup["info"]["size"]
     server = restore(stanza, data, size, as_options(chosen), log)
     output = read_log(staged_data(data))
+    if dropped_name and (successor := valid_databases().get(dropped_name)) not in (None, oid):
+        # The dropped database had been renamed, as by an earlier `restore --database`, and another one had taken its name.
+        stop(server)
+        log(f"restoring again, to a later LSN: that `drop database` removed another database than {dropped_name}")
+        return restore_to_target(stanza, data, options, log, successor)
     if until.get("type") == "time" and (dropped := invalid_databases()):
         # Recovery continues up to the first commit after the target time, and `drop database` removes its files before it commits.
         stop(server)
@@ -156,9 +163,17 @@ def invalid_databases() -> str:
     return ", ".join(query_restored("postgres", "select datname from pg_database where datconnlimit = -2"))
 
 
-def find_drop(archive: Archive, timelines: Timelines, backups: list[dict[str, Any]], name: str, log: Log) -> str:
+def valid_databases() -> dict[str, int]:
+    """The OIDs of the restored server's databases by name, without the half-dropped ones."""
+    query = "select jsonb_object_agg(datname, oid::int8) from pg_database where datconnlimit <> -2"
+    return json.loads("".join(query_restored("postgres", query)))
+
+
+def find_drop(
+    archive: Archive, timelines: Timelines, backups: list[dict[str, Any]], name: str, log: Log, oid: int | None = None
+) -> str:
     """The LSN of the last WAL record before the files of the database `name` were removed. WAL has only the OID, which is looked up in the
-    backups. For a database newer than every backup, this takes the last drop of an OID that no backup knows."""
+    backups unless it is given. For a database newer than every backup, this takes the last drop of an OID that no backup knows."""
     log(f"searching for `drop database {name}` in the WAL")
     known: dict[int, str] = {}
     since = position(backups[-1]["lsn"]["start"]) if backups else 0
@@ -168,6 +183,8 @@ def find_drop(archive: Archive, timelines: Timelines, backups: list[dict[str, An
         if name in known.values():
             since = position(backup["lsn"]["start"])
             break
+    if oid is not None:
+        known = {oid: name}
     timeline = find_newest(archive.active_timelines(timelines), archive.last_commit)
     history = History(timeline, tuple(sorted(timelines[timeline].ancestors.items())))
     for number in reversed(range(since // SEGMENT, archive.end(timeline) // SEGMENT)):

@@ -174,6 +174,7 @@ test("a dropped extension, a role with granted rights, and the application's own
 });
 
 test("`destroy` and `up` do not replace a dropped database with an empty one, and the printed command restores it", async () => {
+  // The backup knows another OID under this name: that of the database which an earlier test has set aside and dropped.
   await cluster.sql("pg-1", "drop database synapse with (force)");
   await cluster.run("destroy", "--yes");
   const { exitCode, stdout } = await cluster.try("up", "--yes");
