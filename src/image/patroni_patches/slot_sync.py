@@ -12,11 +12,12 @@ from slot_copier import SlotCopier
 
 logger = logging.getLogger(__name__)
 
-UNFINISHED = "select array(select slot_name::text from pg_replication_slots where synced and temporary order by 1)"
+# A copy is temporary until it is finished.
+COPIES = "select slot_name::text, temporary from pg_replication_slots where synced order by 1"
 
 
 class SlotSync:
-    """Makes an attempt when this server starts to stream from a primary, and when PostgreSQL has begun a copy that it cannot finish."""
+    """Makes an attempt when this server starts to stream from a primary, and when PostgreSQL has begun or finished a copy."""
 
     def __init__(self, patroni: Any) -> None:
         self.ha, self.server = patroni.ha, patroni.postgresql
@@ -38,7 +39,7 @@ class SlotSync:
         upstream = (self.server.is_running(), cluster.leader.name)
         if upstream != self.tried_for:
             self.tried_for, self.retry_at, self.pause = upstream, 0.0, 1.0
-        state = (upstream, self.server.slots_handler._query(UNFINISHED))
+        state = (upstream, self.server.slots_handler._query(COPIES))
         if state != self.done_for and time.monotonic() >= self.retry_at:
             self.attempt = threading.Thread(target=self.copy_missing, args=(state,), daemon=True)
             self.attempt.start()
@@ -48,6 +49,7 @@ class SlotSync:
             with self.connect() as copier:
                 for name in copier.copy_missing():
                     logger.info("slot %s is synchronized from the primary", name)
+                copier.align_catalog_xmin()
             self.done_for, self.pause = state, 1.0
         except (psycopg2.Error, OSError, Failure) as error:
             logger.warning("cannot synchronize slots yet, next attempt in %d s: %s", self.pause, str(error).strip())

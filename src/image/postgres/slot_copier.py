@@ -30,7 +30,8 @@ RESERVE = 1 << 30
 ON_PRIMARY = """select slot_name, (restart_lsn - '0/0')::int8, next - (next - catalog_xmin::text::int8) % 4294967296
     from pg_replication_slots, lateral (select pg_snapshot_xmax(pg_current_snapshot())::text::int8) as xid(next)
     where failover and not temporary and invalidation_reason is null and confirmed_flush_lsn is not null"""
-COPIED = "select slot_name from pg_replication_slots where synced and not temporary and invalidation_reason is null"
+COPIED = """select slot_name, (restart_lsn - '0/0')::int8, catalog_xmin::text::int8 from pg_replication_slots
+    where synced and not temporary and invalidation_reason is null"""
 POSITION = """select received_tli, (pg_last_wal_replay_lsn() - '0/0')::int8 from pg_stat_wal_receiver
     where current_setting('sync_replication_slots')::bool and current_setting('hot_standby_feedback')::bool"""
 # The worker's unfinished copies are dropped when it exits, and only a new copy picks up the held horizons.
@@ -61,7 +62,7 @@ class SlotCopier(contextlib.ExitStack):
         self.standby = self.enter_context(contextlib.closing(connect_local(f"-c statement_timeout={SYNC_SECONDS}s")))
 
     def missing(self) -> list[Slot]:
-        copied = {name for (name,) in fetch(self.standby, COPIED)}
+        copied = {name for name, *_ in fetch(self.standby, COPIED)}
         return [Slot(*row) for row in fetch(self.primary, ON_PRIMARY) if row[0] not in copied]
 
     def copy_missing(self) -> list[str]:
@@ -80,12 +81,24 @@ class SlotCopier(contextlib.ExitStack):
         self.download_wal(absent(files))
         for each in slots:
             # Without the snapshot, decoding may not find a consistent point before the changes that the client has yet to read.
-            self.download(f"pg_logical/snapshots/{as_lsn(each.restart_lsn).replace('/', '-')}.snap")
+            self.download_snapshot(each)
         with horizons.hold(replayed, restart_lsn, min(each.catalog_xmin for each in slots)):
             if lacking := absent(files):
                 raise Failure(f"the WAL file {lacking[0]} is missing")
             self.synchronize()
         return [each.name for each in slots]
+
+    def align_catalog_xmin(self) -> None:
+        """Gives the copies of idle slots the primary's catalog_xmin.
+
+        A copy starts with the standby's oldest horizon. Without the slot's snapshot, PostgreSQL keeps showing that catalog_xmin, but holds
+        back vacuum only to the primary's (`update_local_synced_slot`). After a promotion, the next standby would copy the value shown,
+        and vacuum would invalidate that copy."""
+        copies = {(name, restart_lsn): xmin for name, restart_lsn, xmin in fetch(self.standby, COPIED)}
+        for slot in map(Slot._make, fetch(self.primary, ON_PRIMARY)):
+            xmin = copies.get((slot.name, slot.restart_lsn))
+            if xmin not in (None, slot.catalog_xmin % 2**32) and self.download_snapshot(slot):
+                self.request_sync()
 
     def synchronize(self) -> None:
         fetch(self.standby, END_WORKER)
@@ -93,10 +106,16 @@ class SlotCopier(contextlib.ExitStack):
         while missing := self.missing():
             if time.monotonic() > deadline:
                 raise Failure(f"PostgreSQL has not synchronized {', '.join(each.name for each in missing)}")
-            # The next worker may take ten seconds to start. Once it runs, this call is refused.
-            with contextlib.suppress(errors.ObjectNotInPrerequisiteState):
-                fetch(self.standby, "select pg_sync_replication_slots()")
+            self.request_sync()
             time.sleep(0.2)
+
+    def request_sync(self) -> None:
+        """The next worker may take ten seconds to start. Once it runs, this call is refused."""
+        with contextlib.suppress(errors.ObjectNotInPrerequisiteState):
+            fetch(self.standby, "select pg_sync_replication_slots()")
+
+    def download_snapshot(self, slot: Slot) -> bool:
+        return self.download(f"pg_logical/snapshots/{as_lsn(slot.restart_lsn).replace('/', '-')}.snap")
 
     def download_wal(self, names: list[str]) -> None:
         if names and len(names) * SEGMENT + RESERVE > shutil.disk_usage(WAL).free:

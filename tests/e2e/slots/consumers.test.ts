@@ -14,7 +14,8 @@ test("a disconnected CDC client keeps its slot, whichever node takes over", asyn
     });
   const awaitCopy = (node: string) =>
     eventually(`${node} has a copy of the slot`, async () => {
-      const copy = "select from pg_replication_slots where synced and not temporary and pg_is_in_recovery()";
+      const copy = `select from pg_replication_slots
+        where synced and not temporary and invalidation_reason is null and pg_is_in_recovery()`;
       return (await cluster.sql(node, copy))[0];
     }).catch(async (error) => {
       const slots = await cluster.sql(await cluster.primary(), "table pg_replication_slots");
@@ -39,6 +40,25 @@ test("a disconnected CDC client keeps its slot, whichever node takes over", asyn
     await eventually("all WAL is replayed", async () => (await cluster.sql(primary, behind)).length === 0 || undefined);
     return primary;
   };
+
+  // The copy of a second slot begins with the first slot's catalog_xmin. Vacuum would not respect that value after a promotion.
+  const first = await cluster.primary();
+  const statements = [
+    "select pg_current_xact_id()",
+    "select pg_create_logical_replication_slot('later', 'test_decoding', failover => true)",
+    "select pg_log_standby_snapshot(), pg_logical_emit_message(false, '', '', true)",
+    "select pg_replication_slot_advance('later', pg_current_wal_flush_lsn())",
+  ];
+  await cluster.container(first).run(["psql", "-v", "ON_ERROR_STOP=1", "app"], statements.join(";\n"));
+  const horizons = (node: string) =>
+    cluster.sql(
+      node,
+      "select slot_name, catalog_xmin from pg_replication_slots where failover and not temporary order by 1",
+    );
+  const standby = nodes.find(({ name }) => name !== first)!.name;
+  await expect.poll(() => horizons(standby), { timeout: 60_000 }).toEqual(await horizons(first));
+  await cluster.sql(first, "select pg_drop_replication_slot('later')");
+  await expect.poll(() => horizons(standby), { timeout: 60_000 }).toHaveLength(1);
 
   // In the second failover, the old primary is the only candidate.
   for (const _ of nodes) {
