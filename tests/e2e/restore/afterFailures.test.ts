@@ -51,7 +51,7 @@ test("all data is gone, from a running cluster or after `destroy`: `up` creates 
 
   await cluster.run("destroy", "--yes");
   await removeData();
-  expect(await refusal()).toMatch(/There is no data .+ restore/);
+  expect(await refusal()).toMatch(/The data of pg-1, pg-2 is gone.+To restore it: .+ --in-place/s);
   expect(await restoredRows()).toEqual([{ id: 1 }]);
   expect(await faultOf(cluster, "backup")).toBe(undefined);
 
