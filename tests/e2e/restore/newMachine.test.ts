@@ -74,12 +74,17 @@ test("an index that another version of a library has sorted is reported as a fau
   await cluster.run("backup", "--only-prove");
 });
 
-test("a restore onto a new machine reaches a target time after the last commit", async () => {
+test("on a new machine, `up` refuses an empty database, and a restore reaches a target time after the last commit", async () => {
   await cluster.run("backup");
   await onPrimary("create table idle as select generate_series(1, 1000) id");
   await onPrimary("vacuum (analyze)");
   const closing = await now();
   await cluster.run("destroy", "--yes", "--delete-data");
+  const refused = await cluster.try("up", "--yes");
+  expect([refused.exitCode, refused.stdout + refused.stderr]).toEqual([
+    1,
+    expect.stringMatching(/There is no data of .*, but the repository has backups.*--in-place/),
+  ]);
   const { stderr } = await cluster.run("restore", "--in-place", "--yes", "--to", closing);
   expect(stderr).not.toMatch(/previous data/); // there was none
   expect(await onPrimary("select from idle")).toHaveLength(1000);
