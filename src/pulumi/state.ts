@@ -62,7 +62,7 @@ export const parseStackState = (text: string): StackState => stateOf(JSON.parse(
 /** Reads an uncompressed state file of a file backend. Undefined before the stack's first update. */
 export function readStateFile(file: string): Deployment | undefined {
   const copy = `cp ${shellQuote(`${file}.bak`)} ${shellQuote(file)}`;
-  const remedy = `the cluster does not need this file to run. Restore Pulumi's previous state, and then run \`up\`: ${copy}`;
+  const remedy = `the cluster does not need this file to run. Before the next \`up\`, restore Pulumi's previous state: ${copy}`;
   return readJsonFile<{ checkpoint?: { latest?: Deployment } }>(file, remedy)?.checkpoint?.latest;
 }
 

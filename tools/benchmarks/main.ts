@@ -164,7 +164,11 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   "upgrade-burden": {
     title: "99th percentile of transaction latency on the primary with 17",
     unit: "ms",
-    targets: ["while 18 follows", "while it is copied"].map((of) => ({ of, over: "nobody follows", atMost: 1.5 })),
+    targets: ["while replicating to 18", "during the initial copy"].map((of) => ({
+      of,
+      over: "without an upgrade",
+      atMost: 1.5,
+    })),
     contestants: upgradeLatencyContestants,
   },
   pool: {

@@ -106,12 +106,12 @@ export async function upgradeLatencyContestants(resources: AsyncDisposableStack)
   return [
     async () => {
       await stopReplication(cluster);
-      return { "nobody follows": await latency(() => delay(15_000)) };
+      return { "without an upgrade": await latency(() => delay(15_000)) };
     },
-    async () => ({ "while it is copied": await latency(() => copyDatabases(cluster)) }),
+    async () => ({ "during the initial copy": await latency(() => copyDatabases(cluster)) }),
     async () => {
       await withPairs(cluster.plan, ([pair]) => catchUp({ ...pair!, database }, () => {}));
-      return { "while 18 follows": await latency(() => delay(15_000)) };
+      return { "while replicating to 18": await latency(() => delay(15_000)) };
     },
   ];
 }

@@ -33,7 +33,7 @@ test("an index build that an edit interrupts is announced before, and reported a
   expect((await cluster.run("status")).stdout).not.toContain("invalid");
 });
 
-test("nobody gets an empty database in place of their data", async () => {
+test("lost data is never replaced by an empty database", async () => {
   await using cluster = await startCluster("async", { nodes: [{ name: "pg-1" }] });
   await cluster.sql("pg-1", "create table orders as select 1 as id", "app");
   const rows = (database: string) => cluster.sql("pg-1", "select id from orders", database);
