@@ -18,5 +18,5 @@ export async function blockedReplayContestants(resources: AsyncDisposableStack, 
       if (!result.ok) throw new Error(`${name}: ${JSON.stringify(result, null, 2)}`);
       return { [name]: result.account.longestGap.milliseconds / 1000 };
     };
-  return [drill("leader killed", "kill"), drill("switchover", "switchover")];
+  return [drill("primary killed", "kill"), drill("switchover", "switchover")];
 }

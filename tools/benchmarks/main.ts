@@ -37,7 +37,7 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   "blocked-failover": {
     title: "queries block WAL replay on both standbys: longest gap in acknowledged writes",
     unit: "s",
-    targets: ["leader killed", "switchover"].map((of) => ({ of, atMost: 2 })),
+    targets: ["primary killed", "switchover"].map((of) => ({ of, atMost: 2 })),
     contestants: (resources) => blockedReplayContestants(resources, { clients, rate }),
   },
   changes: {

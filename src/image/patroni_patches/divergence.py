@@ -37,7 +37,8 @@ def recheck_divergence() -> Callable[..., str]:
 
 
 def can_rewind(rewind: Any) -> bool:
-    """Replaces `Rewind.can_rewind`, which runs pg_rewind each time only to see whether it exists, even during an election."""
+    """Replaces `Rewind.can_rewind`, which disables rewinding unless `pg_rewind --help` succeeds. Here pg_rewind is the `rewind` program,
+    which has no such option."""
     return rewind.enabled and rewind.configuration_allows_rewind(rewind._postgresql.controldata())
 
 

@@ -1,7 +1,6 @@
 """Wrappers for how nodes query each other in an election, and whose answer counts. Applied by `patches`."""
 
 import contextlib
-import time
 from collections.abc import Callable
 from typing import Any
 from urllib.parse import urlparse
@@ -76,18 +75,3 @@ def ignore_ineligible_node_ahead(fetch: Callable[[Any, Any], Any], self: Any, me
     if (is_unlisted or is_on_earlier_timeline) and status.wal_position > self.state_handler.last_operation():
         return status.unknown(member)
     return status
-
-
-def cache_timeline() -> Callable[..., int | None]:
-    """Returns a wrapper that caches a standby's timeline for half a second. It changes only with a new primary, but each query needs a new
-    connection, and every candidate queries it repeatedly."""
-    queried_at = 0.0
-
-    def query_or_reuse(query: Callable[..., int | None], self: Any, primary_timeline: int | None) -> int | None:
-        nonlocal queried_at
-        if self._cached_replica_timeline and time.monotonic() - queried_at < 0.5:
-            return self._cached_replica_timeline
-        queried_at = time.monotonic()
-        return query(self, primary_timeline)
-
-    return query_or_reuse

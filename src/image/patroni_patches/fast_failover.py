@@ -185,7 +185,6 @@ class FastFailover:
         wrap(self.patroni.postgresql.config, "build_recovery_params", self.trust_only_the_primary)
         wrap(self.dcs._client, "call_rpc", self.compare_sync)
         wrap(ha, "is_healthiest_node", self.unless_replaced)
-        wrap(ha, "acquire_lock", self.acquire_when_free)
         wrap(ha, "update_failsafe", self.refuse_failsafe)
         wrap(ha, "fetch_node_status", self.skip_fenced_primary)
         expect(ha._failsafe, "set_is_active")
@@ -227,24 +226,6 @@ class FastFailover:
             if sync and rule.was_replaced(sync, self.name):
                 return False
         return is_healthiest()
-
-    def acquire_when_free(self, acquire: Callable[[], bool]) -> bool:
-        """Waits up to a second for the leader key to be free. After a failed attempt to take it, Patroni reloads everything from etcd,
-        which takes seconds on a busy machine, while commits wait for this node."""
-        end = time.monotonic() + 1
-        while time.monotonic() < end:
-            try:
-                leader = self.keys.read().leader
-            except OSError as error:  # this check only saves time
-                logger.warning("fast failover: cannot read the leader key, leaving the attempt to Patroni: %s", error)
-                break
-            if not leader:
-                break
-            if leader.name and leader.name == self.dcs.get_cluster().leader_name:
-                self.ha.set_is_leader(False)
-                return False
-            time.sleep(0.02)
-        return acquire()
 
     def refuse_failsafe(self, update: Callable[[dict[str, Any]], Any], data: dict[str, Any]) -> Any:
         """In failsafe mode, a primary without etcd continues if all other nodes agree. A node that has left it must not agree."""

@@ -15,7 +15,6 @@ from bootstrap_election import BootstrapElection
 from disconnected_standbys import DisconnectedStandbys
 from divergence import PrimaryConfigKeeper, can_rewind, recheck_divergence, record_forced_failover
 from election import (
-    cache_timeline,
     ignore_ineligible_node_ahead,
     no_vote_while_replaying,
     report_replaying,
@@ -121,7 +120,6 @@ def apply(start_server: Callable[..., None]) -> None:
     wrap(ha.Ha, "fetch_node_status", ignore_ineligible_node_ahead)
     wrap(ha.Ha, "manual_failover_process_no_leader", record_forced_failover)
     wrap(ha.Ha, "follow", recheck_divergence())
-    wrap(Postgresql, "replica_cached_timeline", cache_timeline())
     wrap(Postgresql, "follow", create_tablespace_folders)
     wrap(Postgresql, "_wait_promote", speed_up_promotion)
     wrap(program.Patroni, "run", patch_instance_and_run)
@@ -165,7 +163,7 @@ def expect_internals(patroni: Any) -> None:
     expect(patroni.request, "_pool")
     expect(patroni.dcs._client._dns_resolver, "resolve_async")
     server = patroni.postgresql
-    expect(server, "_cached_replica_timeline", "replication_state", "last_operation", "get_primary_timeline")
+    expect(server, "replication_state", "last_operation", "get_primary_timeline")
     expect(server.config, "_postgresql_conf_mtime", "_server_parameters", "primary_conninfo_params", "format_dsn")
     expect(server.config, "_passfile_mtime", "_postgresql")
     expect(server, "scope")

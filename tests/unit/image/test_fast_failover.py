@@ -189,21 +189,3 @@ class Probing(unittest.TestCase):
             ):
                 heartbeat.probe("a", heartbeat.url)
             self.assertEqual((heartbeat.unanswered, thread.call_count), (unanswered, unanswered), output)
-
-
-class Taking(unittest.TestCase):
-    def take(self, read: Any) -> tuple[bool, int]:
-        """What comes of it, and how often Patroni asked etcd."""
-        node = fast_failover.FastFailover.__new__(fast_failover.FastFailover)
-        node.keys, node.ha, node.dcs = mock.Mock(read=read), mock.Mock(), mock.Mock()
-        node.dcs.get_cluster.return_value.leader_name = "a"
-        acquire = mock.Mock(return_value=True)
-        return node.acquire_when_free(acquire), acquire.call_count
-
-    def test_the_leaders_key_is_asked_for_once_it_is_free(self) -> None:
-        free = mock.Mock(leader=None)
-        self.assertEqual(self.take(mock.Mock(side_effect=[mock.Mock(leader=Leader("", 7)), free])), (True, 1))
-        self.assertEqual(self.take(lambda: mock.Mock(leader=LEADER)), (False, 0))
-
-    def test_where_this_way_to_etcd_fails_patroni_has_its_own(self) -> None:
-        self.assertEqual(self.take(mock.Mock(side_effect=OSError("refused"))), (True, 1))
