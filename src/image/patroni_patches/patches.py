@@ -163,7 +163,7 @@ def expect_internals(patroni: Any) -> None:
     expect(patroni.request, "_pool")
     expect(patroni.dcs._client._dns_resolver, "resolve_async")
     server = patroni.postgresql
-    expect(server, "replication_state", "last_operation", "get_primary_timeline")
+    expect(server, "replica_cached_timeline", "replication_state", "last_operation", "get_primary_timeline")
     expect(server.config, "_postgresql_conf_mtime", "_server_parameters", "primary_conninfo_params", "format_dsn")
     expect(server.config, "_passfile_mtime", "_postgresql")
     expect(server, "scope")
