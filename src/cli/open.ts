@@ -4,12 +4,15 @@ import { createServer, type IncomingMessage, type ServerResponse } from "node:ht
 import type { AddressInfo } from "node:net";
 import { escapeHtml, type HistorySample, renderPage } from "../health/page.ts";
 import { readStatus } from "../health/status.ts";
+import { type TopSection, topSections } from "../health/topSections.ts";
 import type { ClusterPlan } from "../model/clusterPlan.ts";
 import { fetchInContainer } from "../observe/metrics.ts";
+import { readTop } from "../observe/top/readTop.ts";
 import { Connections } from "../postgres/connections.ts";
 import { loadRunningPlan } from "../reconcile/loadPlan.ts";
 import { prepare } from "../toolchain/prepare.ts";
 import { interruptibly } from "../util/signals.ts";
+import { chooseNode } from "./chooseNode.ts";
 
 export interface OpenOptions {
   readonly stack: string;
@@ -42,7 +45,16 @@ export async function open({ stack, port }: OpenOptions): Promise<number> {
 async function buildPage(stack: string, connections: Connections): Promise<string> {
   const plan = await loadRunningPlan(stack); // the stack file may have been edited
   const [status, samples] = await Promise.all([readStatus(plan, connections), readLastHour(plan)]);
-  return renderPage(status, samples, Date.now());
+  return renderPage(status, samples, Date.now(), status.health === "down" ? [] : await readTopSections(plan));
+}
+
+/** An error is shown in place of the lists, so that the page still has the cluster's status. */
+async function readTopSections(plan: ClusterPlan): Promise<TopSection[]> {
+  try {
+    return topSections(plan.stack, await readTop(plan, await chooseNode(plan, {}), 10));
+  } catch (error) {
+    return [{ title: "Statements, locks and tables", head: [], rows: [], note: (error as Error).message }];
+  }
 }
 
 /** Reads the last hour's samples from each node; none from a node that is not responding. */

@@ -3,16 +3,14 @@ import { resolve } from "node:path";
 import { chooseLogin, type LoginOptions } from "../cluster/proxy/login.ts";
 import { containerOf } from "../docker/clusterContainers.ts";
 import { type AttachedProgram, runAttached } from "../docker/terminal.ts";
-import { type ClusterPlan, clientScope } from "../model/clusterPlan.ts";
+import type { ClusterPlan } from "../model/clusterPlan.ts";
 import { internalHostName, paths } from "../model/paths.ts";
-import { Patroni } from "../postgres/patroni.ts";
 import { appliedCluster, prepareApplied } from "../reconcile/appliedCluster.ts";
 import { loadRunningPlan } from "../reconcile/loadPlan.ts";
 import { prepare } from "../toolchain/prepare.ts";
-import { commandLine } from "../util/commandLine.ts";
 import { forwardingInterrupts } from "../util/signals.ts";
-import { until } from "../util/until.ts";
 import { UserError } from "../util/userError.ts";
+import { chooseNode } from "./chooseNode.ts";
 
 export interface PsqlOptions extends LoginOptions {
   readonly stack: string;
@@ -68,23 +66,6 @@ async function asRole(options: PsqlOptions): Promise<Session> {
     environment: { PGHOST: internalHostName(node), PGUSER: role, PGDATABASE: database, ...tls },
     secretFile: { variable: "PGPASSFILE", line: `*:*:*:${role}:${password.replaceAll(/[\\:]/g, "\\$&")}` },
   };
-}
-
-async function chooseNode(plan: ClusterPlan, { node, readOnly }: PsqlOptions): Promise<string> {
-  const names = plan.nodes.map(({ name }) => name);
-  if (node !== undefined) {
-    if (names.includes(node)) return node;
-    throw new UserError(`Stack ${plan.stack} has no node ${node}. Its nodes: ${names.join(", ")}.`);
-  }
-  const patroni = new Patroni(plan, clientScope(plan));
-  const standby = async () => (await patroni.members())?.find(({ state }) => state === "streaming")?.name;
-  const problem = readOnly ? "no standby that streams from its primary" : "no running primary";
-  const advice = `Choose a node with --node (${names.join(", ")}), or see what is wrong: ${commandLine("status")} --stack ${plan.stack}`;
-  return until(readOnly ? standby : () => patroni.primary(), {
-    timeout: 10_000, // longer than a failover takes
-    interval: 200,
-    onTimeout: () => new UserError(`Stack ${plan.stack} has ${problem}. ${advice}`),
-  });
 }
 
 /** psql can't open this machine's files, so the script of `-f FILE` has to reach it through standard input. */

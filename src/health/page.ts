@@ -2,6 +2,7 @@ import type { Finding } from "../model/finding.ts";
 import { formatAgo, formatBytes } from "../util/units.ts";
 import { runbookPath } from "./runbook.ts";
 import type { MemberStatus, Status } from "./status.ts";
+import type { TopSection } from "./topSections.ts";
 
 /** One sample of the metrics that a node keeps for an hour. `at` is in seconds since the epoch. */
 export interface HistorySample {
@@ -32,6 +33,9 @@ p, ul { margin: .3rem 0; } small, .quiet { color: var(--quiet); font-size: .875r
 .fault { border-left: .3rem solid var(--bad); margin-bottom: .6rem; white-space: pre-line; } .note { border-left-color: var(--warn); }
 code { font: .875em ui-monospace, monospace; background: var(--page); border-radius: .25rem; padding: .1em .3em; }
 svg { display: block; width: 100%; height: 7rem; margin: .3rem 0; border-bottom: 1px solid var(--line); } .ends { display: flex; justify-content: space-between; }
+table { border-collapse: collapse; width: 100%; font-size: .875rem; } .list { overflow-x: auto; } th { color: var(--quiet); font-weight: normal; }
+th, td { padding: .2rem .9rem .2rem 0; text-align: left; vertical-align: top; white-space: nowrap; } td { border-top: 1px solid var(--line); }
+td:last-child { white-space: normal; width: 100%; min-width: 16rem; font-family: ui-monospace, monospace; }
 path { fill: none; stroke-width: 2; vector-effect: non-scaling-stroke; }`;
 
 const headlines = {
@@ -45,6 +49,7 @@ export function renderPage(
   status: Status,
   history: Readonly<Record<string, readonly HistorySample[]>>,
   now: number,
+  top: readonly TopSection[] = [],
 ): string {
   const { stack, mode, health, down, faults, members, backups } = status;
   const cards = faults.length > 0 ? `<h2>What to do</h2>${faults.map(findingCard).join("")}` : "";
@@ -57,7 +62,7 @@ export function renderPage(
 ${reasons}${cards}
 <h2>Now</h2><div class="grid">${members.map((each) => memberCard(each, now)).join("")}</div>
 ${backups.map((line) => `<p class="quiet">${escapeHtml(line)}</p>`).join("")}
-${renderHour(history, now)}</body></html>
+${renderHour(history, now)}${top.map(renderSection).join("")}</body></html>
 `;
 }
 
@@ -67,6 +72,15 @@ const findingCard = ({ check, node, ok, detail, remedy }: Finding) => `
 <span class="quiet">Runbook:</span> <code>${escapeHtml(runbookPath(check))}</code></div>`;
 
 const markCommands = (text: string) => text.replaceAll(/`([^`]+)`/g, "<code>$1</code>");
+
+function renderSection({ title, head, rows, note }: TopSection): string {
+  const row = (tag: string, cells: readonly string[]) =>
+    `<tr>${cells.map((cell) => `<${tag}>${escapeHtml(cell)}</${tag}>`).join("")}</tr>`;
+  const table =
+    rows.length > 0 ? `<table>${row("th", head)}${rows.map((cells) => row("td", cells)).join("")}</table>` : "";
+  const remark = note ? `<p class="quiet">${markCommands(escapeHtml(note))}</p>` : "";
+  return `\n<h2>${escapeHtml(title)}</h2><div class="card list">${table + remark || "none"}</div>`;
+}
 
 function memberCard(
   { name, role, state, timeline, syncState, lagBytes, lagSeconds, since }: MemberStatus,

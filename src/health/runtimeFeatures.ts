@@ -5,12 +5,14 @@ import { invalidIndexes } from "../features/databases/interruptedWork.ts";
 import { databases } from "../features/databases/runtime.ts";
 import { logical } from "../features/logical/runtime.ts";
 import { pooling } from "../features/pooler/runtime.ts";
+import { tuning } from "../features/tuning/runtime.ts";
 import { upgrade } from "../features/upgrade/runtime.ts";
 
 /** The parts of the features that act on a running cluster, in the order in which `up` calls them. */
 export const runtimeFeatures: readonly RuntimeFeature[] = [
   backups,
   pooling,
+  tuning,
   databases,
   invalidIndexes,
   slots,

@@ -33,8 +33,10 @@ export interface ClusterSpec {
   readonly internalPorts?: number;
   /** Mode quorum only. */
   readonly synchronous?: SynchronousSpec;
-  /** PostgreSQL parameters of every node, as declared: canonical names, values as PostgreSQL reads them. */
+  /** PostgreSQL parameters of every node: canonical names, values as PostgreSQL reads them. */
   readonly parameters: Parameters;
+  /** Set if the cluster's and the nodes' `parameters` include derived ones. */
+  readonly tuning?: "auto";
   /** Docker's restart policy for every container. */
   readonly restart: ContainerRestart;
   /** The generation of each kind of secret. */

@@ -28,6 +28,9 @@ const sessionSettings = {
   event_triggers: "off",
   idle_session_timeout: 0,
   lock_timeout: 0,
+  // The cluster's own queries stay out of the slow statement log and the statement statistics.
+  log_min_duration_statement: -1,
+  "pg_stat_statements.track": "none",
   search_path: "",
   standard_conforming_strings: "on",
   statement_timeout: 0,

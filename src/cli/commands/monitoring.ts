@@ -61,8 +61,17 @@ export function addMonitoringCommands({ stackVerb, done, onCluster }: Cli): void
     .option("-i, --interval <seconds>", "time between updates", parseIntervalSeconds, 1)
     .action(onCluster(async () => (await import("../watch.ts")).watch));
   stackVerb(
+    "top",
+    "Show the busiest statements, the lock queues, and the largest and most bloated tables.",
+    "0 shown; 1 an error, or a database could not be read.",
+  )
+    .addOption(jsonOption)
+    .option("--node <name>", "of this node (default: the primary)")
+    .addOption(positiveIntegerOption("-n, --limit <rows>", "statements and tables in each list").default(10))
+    .action(onCluster(async () => (await import("../top.ts")).top));
+  stackVerb(
     "open",
-    "Serve a status page on this machine until Ctrl-C: the current state, remedies, and charts of the last hour.",
+    "Serve a status page on this machine until Ctrl-C: the current state, remedies, charts of the last hour, and the lists of `top`.",
     "0 ended by Ctrl-C; 1 an error.",
   )
     .option("-p, --port <port>", "the port on 127.0.0.1 (default: a free one)", parsePort)

@@ -24,7 +24,7 @@ from election import (
 from etcd_client import nearest_first, set_tcp_nodelay, with_short_timeout
 from fast_failover import start_fast_failover
 from hang_watchdog import HangWatchdog
-from local_server import SESSION_OPTIONS
+from local_server import SESSION_OPTIONS, UNTRACKED
 from member_slots import drop_slots_of_removed_nodes, keep_slots_of_absent_nodes, recreate_invalid_slots
 from metrics_endpoint import MetricsEndpoint
 from monotonic_clock import clock
@@ -63,7 +63,8 @@ class DropRepeats(logging.Filter):
 
 
 def with_session_options(connect: Callable[..., Any], *arguments: Any, options: str = "", **others: Any) -> Any:
-    return connect(*arguments, options=f"{SESSION_OPTIONS} {options}", **others)
+    untracked = UNTRACKED if others.get("user") == "postgres" else ""
+    return connect(*arguments, options=f"{SESSION_OPTIONS} {untracked} {options}", **others)
 
 
 def accept_with_current_certificate(server: Any) -> tuple[Any, Any]:

@@ -23,10 +23,13 @@ SESSION_OPTIONS = " ".join(
     )
 )
 
+# Keeps the cluster's own polling out of the slow statement log and the statement statistics. Only a superuser may set these.
+UNTRACKED = "-c log_min_duration_statement=-1 -c pg_stat_statements.track=none"
+
 
 def connect_local(settings: str = "", **parameters: Any) -> Any:
     """Connects as the superuser in autocommit mode, with an empty search_path so that no user-defined object is found."""
-    options = f"{SESSION_OPTIONS} -c search_path= -c client_encoding=UTF8 {settings}"
+    options = f"{SESSION_OPTIONS} {UNTRACKED} -c search_path= -c client_encoding=UTF8 {settings}"
     server = psycopg2.connect(**{"user": "postgres", "dbname": "postgres", **parameters}, options=options)
     server.autocommit = True
     return server

@@ -211,6 +211,11 @@ export const clusterKeys = {
   },
   parameters,
   resources: { text: "The resource limits of each node's container.", keys: resources },
+  tuning: {
+    text: "`auto` derives PostgreSQL's memory, WAL, autovacuum, parallelism and planner parameters, and `shmSize`, from each node's `resources`. It also enables `pg_stat_statements` and the logging of slow statements. `parameters` take precedence. See [Tuning](../how-to/tuning.md).",
+    schema: choice(["none", "auto"], "kind of tuning"),
+    default: "none",
+  },
   restart: {
     text: "Docker's restart policy for all containers of the cluster.",
     schema: choice(containerRestarts, "restart policy of Docker"),

@@ -1,4 +1,6 @@
 import * as v from "valibot";
+import { deriveShmSize } from "../../features/tuning/derive.ts";
+import { tune } from "../../features/tuning/tune.ts";
 import { isMultiHost } from "../../model/addresses.ts";
 import {
   type ClusterSpec,
@@ -54,11 +56,14 @@ export function validateSpec(
   new Section(faults, { stack }, { stack: { schema: stackSchema } }, "").required("stack", "");
 
   const mode = root.required("mode", "async");
-  const resources = readResources(root.section("resources"));
+  const tuning = root.read("tuning");
+  const limits = root.section("resources");
+  const derivesShmSize = tuning === "auto" && limits.get("shmSize") === undefined;
+  const resources = readResources(limits, derivesShmSize);
   const address = root.read("publishAddress");
   const hosts = readHosts(root, address);
   const version = root.read("postgres");
-  const nodes = readNodes(root, { stack, mode, resources, hosts, version });
+  const nodes = readNodes(root, { stack, mode, resources, derivesShmSize, hosts, version });
   for (const key of secretKeys) {
     if (root.get(key) === undefined) continue;
     root.refuse(key, "is not encrypted", "a secret", `pulumi config set --secret ${key}`);
@@ -88,6 +93,7 @@ export function validateSpec(
     }),
   };
   const spec = coreSpec as ClusterSpec;
+  if (tuning === "auto") Object.assign(spec, { tuning }, tune(spec, resources));
   for (const { read } of features) Object.assign(spec, read?.(root, spec, secure));
   for (const [key, { mode: keyMode }] of Object.entries<Key>(keys)) {
     if (keyMode === undefined || keyMode === mode || root.get(key) === undefined || root.get("mode") !== mode) continue;
@@ -136,12 +142,17 @@ interface ClusterContext {
   readonly mode: Mode;
   /** The default limits of a node. */
   readonly resources: ResourcesSpec;
+  /** Whether the default of a node's `shmSize` follows from that node's memory. */
+  readonly derivesShmSize: boolean;
   readonly hosts: ClusterSpec["hosts"];
   /** The cluster's major version of PostgreSQL. */
   readonly version: number;
 }
 
-function readNodes(root: Root, { stack, mode, resources, hosts, version }: ClusterContext): readonly NodeSpec[] {
+function readNodes(
+  root: Root,
+  { stack, mode, resources, derivesShmSize, hosts, version }: ClusterContext,
+): readonly NodeSpec[] {
   const sections = root.sections("nodes", "a list of nodes, each { name: pg-1 }");
   const names = sections.map((section) => section.get("name"));
   const nodes = sections.map((section, index): NodeSpec => {
@@ -153,7 +164,7 @@ function readNodes(root: Root, { stack, mode, resources, hosts, version }: Clust
     return {
       name: section.required("name", "", nodeNameSchema(stack)),
       parameters: readParameters(section, { mode, isNodeOverride: true, postgres: nodeVersion }),
-      resources: readResources(section.section("resources"), resources),
+      resources: readResources(section.section("resources"), derivesShmSize, resources),
       ...(nodeVersion !== version && { postgres: nodeVersion }),
       ...readHost(section, hosts),
       ...(mode === "logical" &&
@@ -206,12 +217,15 @@ function nodeNameSchema(stack: string) {
 /** Reads resource limits. For a node, `inherited` has the cluster's limits as defaults. */
 function readResources(
   given: Section<typeof keys.resources.keys>,
+  derivesShmSize: boolean,
   inherited: ResourcesSpec | undefined = undefined,
 ): ResourcesSpec {
   const cpus = given.read("cpus") ?? inherited?.cpus;
+  const memory = inherited ? given.readOr("memory", inherited.memory) : given.read("memory");
+  const defaultShmSize = derivesShmSize ? deriveShmSize(memory) : inherited?.shmSize;
   return {
-    memory: inherited ? given.readOr("memory", inherited.memory) : given.read("memory"),
-    shmSize: inherited ? given.readOr("shmSize", inherited.shmSize) : given.read("shmSize"),
+    memory,
+    shmSize: defaultShmSize ? given.readOr("shmSize", defaultShmSize) : given.read("shmSize"),
     ...(cpus !== undefined && { cpus }),
   };
 }

@@ -1,0 +1,27 @@
+import type { Client } from "pg";
+
+/** A session that waits for a lock, or that blocks another session. */
+export interface QueuedSession {
+  readonly pid: number;
+  readonly database: string | null;
+  /** The role, or the type of a background process. */
+  readonly role: string;
+  readonly state: string | null;
+  readonly query: string;
+  /** The sessions ahead in the queue; 0 stands for a prepared transaction. Empty for a session that only blocks others. */
+  readonly blockedBy: readonly number[];
+  /** How long the session has waited or, if it only blocks others, how long its transaction has been open. */
+  readonly seconds: number | null;
+}
+
+/** The sessions in lock queues: first those that only block others, then those that have waited longest. */
+export async function readLockQueues(client: Client): Promise<QueuedSession[]> {
+  const { rows } = await client.query(`with waiting as materialized (
+      select pid, waitstart, array(select distinct unnest(pg_blocking_pids(pid)) order by 1) as blockers from pg_locks where not granted)
+    select pid, datname as database, coalesce(usename, backend_type) as role, state, query, coalesce(blockers, '{}') as "blockedBy",
+           date_part('epoch', clock_timestamp() - coalesce(waitstart, xact_start)) as seconds
+      from pg_stat_activity left join waiting using (pid)
+     where blockers <> '{}' or pid in (select unnest(blockers) from waiting)
+     order by blockers is not null, seconds desc nulls last`);
+  return rows;
+}
