@@ -1,6 +1,11 @@
 import * as pulumi from "@pulumi/pulumi";
 import { caFileOf } from "../src/cluster/pki/caFile.ts";
-import { connectionString, containerConnectionString } from "../src/cluster/proxy/connectionString.ts";
+import {
+  connectionString,
+  containerConnectionString,
+  directConnectionString,
+  directEndpoints,
+} from "../src/cluster/proxy/connectionString.ts";
 import { loginsOf } from "../src/model/clusterPlan.ts";
 import { stableNameOf } from "../src/model/clusterSpec.ts";
 import { features } from "../src/plan/features.ts";
@@ -18,6 +23,11 @@ export interface Outputs {
   /** To the primary through the pooler: for this machine, and for a container in `network`. Undefined without `pooling`. */
   readonly pooledConnectionString?: pulumi.Output<string>;
   readonly pooledContainerConnectionString?: pulumi.Output<string>;
+  /** The same for the standbys. Undefined without `pooling.readOnlyPort`. */
+  readonly pooledReadOnlyConnectionString?: pulumi.Output<string>;
+  readonly pooledReadOnlyContainerConnectionString?: pulumi.Output<string>;
+  /** Lists the nodes, for drivers that find the primary without the proxy. Undefined without `nodes[].directPort`. */
+  readonly directConnectionString?: pulumi.Output<string>;
   /** In mode logical: one for each subscriber, by name. */
   readonly subscriberConnectionStrings: pulumi.Output<Record<string, string>>;
   /** For a container in `network` that has `caCertificate` in /etc/postgres-cluster/ca.crt. */
@@ -62,6 +72,9 @@ export function buildOutputs(
     connectionStrings: secretMap(logins),
     // Omitted rather than undefined, about which Pulumi would warn.
     ...Object.fromEntries(featureOutputs),
+    ...(directEndpoints(plan).length > 0 && {
+      directConnectionString: secret(owner, (value) => directConnectionString(plan, value, caFile)),
+    }),
     subscriberConnectionStrings: secretMap(subscribers),
     containerConnectionString: secret(owner, (value) => containerConnectionString(plan, value)),
     monitoringConnectionString: roleUrl("monitor", "postgres", monitor),

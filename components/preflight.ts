@@ -5,6 +5,7 @@ import { findDockerHost } from "../src/docker/dockerHost.ts";
 import { restoreImageTags } from "../src/docker/images.ts";
 import { refuseUnavailableNetwork } from "../src/docker/network.ts";
 import { checkHosts } from "../src/docker/supportedEngine.ts";
+import { refuseHiddenClientAddresses } from "../src/features/allowList/preflight.ts";
 import { refusePendingRestore } from "../src/features/backups/preflight.ts";
 import { isMultiHost } from "../src/model/addresses.ts";
 import type { Declared } from "../src/model/change.ts";
@@ -39,6 +40,7 @@ interface PreflightOutcome {
  */
 export async function runPreflight(declared: Declared, identity: Identity): Promise<PreflightOutcome> {
   for (const warning of await checkHosts(declared.spec.hosts).catch(abort)) await pulumi.log.warn(warning);
+  await refuseHiddenClientAddresses(declared.spec).catch(abort);
   const driftSummary = process.env[preflightDrift];
   if (driftSummary === imageBuildOnly) return { driftSummary: "" };
   try {

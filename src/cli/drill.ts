@@ -1,5 +1,7 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { caFileOf } from "../cluster/pki/caFile.ts";
+import { directConnectionString } from "../cluster/proxy/connectionString.ts";
 import { type DrillOptions, runDrill } from "../operations/drill/drill.ts";
 import { drillPage, renderDrill } from "../operations/drill/report.ts";
 import { appliedCluster, prepareApplied } from "../reconcile/appliedCluster.ts";
@@ -9,6 +11,7 @@ import { UserError } from "../util/userError.ts";
 
 export interface DrillCommandOptions extends DrillOptions {
   readonly stack: string;
+  readonly direct?: boolean;
   readonly json?: boolean;
 }
 
@@ -16,7 +19,7 @@ export interface DrillCommandOptions extends DrillOptions {
  * Injects a fault into the live cluster while clients write. Exit code 0 if no acknowledged row was lost, there was one
  * primary at a time, and the cluster has recovered; 1 if not; 130 after Ctrl-C, which undoes the fault.
  */
-export async function drill({ stack, json, ...options }: DrillCommandOptions): Promise<number> {
+export async function drill({ stack, json, direct, ...options }: DrillCommandOptions): Promise<number> {
   const prepared = await prepareApplied(stack);
   const applied = await appliedCluster(prepared, stack);
   const { plan } = applied;
@@ -26,11 +29,20 @@ export async function drill({ stack, json, ...options }: DrillCommandOptions): P
       `${stack} has no pool: declare \`pooling\`, and run \`${commandLine("up")} --stack ${stack}\`.`,
     );
   }
+  const writersConnectionString = direct
+    ? directConnectionString(plan, applied.secrets.owner, caFileOf(stack, prepared.project))
+    : undefined;
   const logEvent = ({ at, what }: { at: number; what: string }) =>
     process.stderr.write(`${(at / 1000).toFixed(1).padStart(5)} s  ${what}\n`);
   return interruptibly(async (interrupted) => {
     try {
-      const result = await runDrill(plan, connectionString, options, logEvent, interrupted);
+      const result = await runDrill(
+        plan,
+        connectionString,
+        { ...options, writersConnectionString },
+        logEvent,
+        interrupted,
+      );
       const folder = join(prepared.project, "reports");
       const page = join(folder, `drill-${stack}-${options.scenario}.html`);
       await mkdir(folder, { recursive: true });

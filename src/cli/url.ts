@@ -1,5 +1,9 @@
 import { caFileOf } from "../cluster/pki/caFile.ts";
-import { connectionString, containerConnectionString } from "../cluster/proxy/connectionString.ts";
+import {
+  connectionString,
+  containerConnectionString,
+  directConnectionString,
+} from "../cluster/proxy/connectionString.ts";
 import { chooseLogin, type LoginOptions } from "../cluster/proxy/login.ts";
 import { stackConfigPath } from "../model/clusterSpec.ts";
 import { proxyHostName } from "../model/paths.ts";
@@ -10,6 +14,8 @@ import { UserError } from "../util/userError.ts";
 export interface UrlOptions extends LoginOptions {
   readonly stack: string;
   readonly pooled?: boolean;
+  /** To the nodes themselves, without the proxy. */
+  readonly direct?: boolean;
   readonly readOnly?: boolean;
   /** For a container in the cluster's network, instead of a client on this machine. */
   readonly container?: boolean;
@@ -22,9 +28,12 @@ export async function url(options: UrlOptions): Promise<number> {
   const { role: owner, database, password } = chooseLogin(applied, options);
   const plan = { ...applied.plan, owner, database };
   const { port, inside } = endpointOf(applied, options);
-  const text = options.container
-    ? containerConnectionString(plan, password, inside)
-    : connectionString(plan, port, password, caFileOf(options.stack, prepared.project));
+  const caFile = caFileOf(options.stack, prepared.project);
+  const text = options.direct
+    ? directConnectionString(plan, password, caFile, options)
+    : options.container
+      ? containerConnectionString(plan, password, inside)
+      : connectionString(plan, port, password, caFile);
   process.stdout.write(`${text}\n`);
   return 0;
 }
@@ -35,8 +44,15 @@ function endpointOf(
   { pooled, readOnly }: UrlOptions,
 ): { port: number; inside: string } {
   if (pooled) {
-    const pool = features.flatMap((each) => each.endpoints?.(spec) ?? []).find(({ name }) => name === "pooled");
+    const pool = features
+      .flatMap((each) => each.endpoints?.(spec) ?? [])
+      .find(({ name }) => name === (readOnly ? "pooledReadOnly" : "pooled"));
     if (pool !== undefined) return pool;
+    if (plan.pooling) {
+      throw new UserError(
+        `Stack ${plan.stack} has no pool for its standbys. Add \`readOnlyPort\` to \`pooling\` in ${stackConfigPath(plan.stack)}, and run \`up\`.`,
+      );
+    }
     throw new UserError(
       `Stack ${plan.stack} has no pool. Add \`postgres-cluster:pooling: { port: ${plan.port + 2} }\` to ${stackConfigPath(plan.stack)}, and run \`up\`.`,
     );

@@ -1,9 +1,12 @@
 import type { RuntimeFeature } from "../cluster/runtimeFeature.ts";
+import { allowList } from "../features/allowList/runtime.ts";
 import { backups } from "../features/backups/runtime.ts";
 import { slots } from "../features/cdc/runtime.ts";
 import { invalidIndexes } from "../features/databases/interruptedWork.ts";
 import { databases } from "../features/databases/runtime.ts";
+import { directPorts } from "../features/directPorts/runtime.ts";
 import { logical } from "../features/logical/runtime.ts";
+import { maxLag } from "../features/maxLag/runtime.ts";
 import { pooling } from "../features/pooler/runtime.ts";
 import { tuning } from "../features/tuning/runtime.ts";
 import { upgrade } from "../features/upgrade/runtime.ts";
@@ -12,6 +15,9 @@ import { upgrade } from "../features/upgrade/runtime.ts";
 export const runtimeFeatures: readonly RuntimeFeature[] = [
   backups,
   pooling,
+  allowList,
+  directPorts,
+  maxLag,
   tuning,
   databases,
   invalidIndexes,

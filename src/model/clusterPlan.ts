@@ -89,6 +89,8 @@ export interface PortPlan {
 export interface NodePlan extends ContainerPlan {
   /** The node's major version of PostgreSQL. Omitted for `defaultVersion`. */
   readonly postgres?: number;
+  /** The host port for clients that do not use the proxy. It is also in `ports`. */
+  readonly directPort?: number;
   /** The data volume, `<stack>-<name>-data`. */
   readonly keeps: NonNullable<ContainerPlan["keeps"]>;
   /** The name of the node's Patroni cluster. */

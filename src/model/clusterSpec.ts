@@ -75,6 +75,8 @@ export interface NodeSpec {
   readonly postgres?: number;
   /** Multi-host clusters only: the name of the node's host. */
   readonly host?: string;
+  /** The host port at which clients reach this node without the proxy. */
+  readonly directPort?: number;
   /** Mode logical: a subscriber's port on the host. */
   readonly port?: number;
   /** Mode logical, on a standby of the publisher: the publisher's name. */

@@ -47,12 +47,19 @@ export const clientBindAddress = (
 
 export function planNode(spec: ClusterSpec, node: NodeSpec): NodePlan {
   const { stack, mode, nodes, internalPorts } = spec;
-  const { name, resources, follows, host } = node;
+  const { name, resources, follows, host, directPort } = node;
   const index = nodes.filter((each) => each.host === host && each.postgres === node.postgres).indexOf(node);
   const version = versionOfNode(spec, node);
   const placement = host && { host, published: nodePorts(internalPorts!, index, version) };
+  const ports = (directPort ? [directPort] : []).map((external) => ({
+    key: `nodes[${nodes.indexOf(node)}].directPort`,
+    internal: servicePorts.postgres,
+    external,
+    address: clientBindAddress(spec, findHost(spec.hosts, host)!),
+  }));
   return {
-    ...planContainer(spec, "node", { name, command: ["node"], metrics: { port: 8008 }, ...placement }),
+    ...(directPort && { directPort }),
+    ...planContainer(spec, "node", { name, command: ["node"], ports, metrics: { port: 8008 }, ...placement }),
     keeps: { volume: `${stack}-${name}-data`, path: paths.dataVolume, forGood: true },
     scope: mode === "logical" ? (follows ?? name) : scopeOf(stack, version),
     ...(version !== defaultVersion && { postgres: version }),

@@ -38,14 +38,20 @@ export function describeDurability({ mode, nodes, synchronous }: ClusterSpec): s
 
 /** Describes from where clients can connect, and with which TLS version. */
 export function describeAccess({
-  spec: { publishAddress, nodes },
+  spec: { publishAddress, nodes, allow },
   plan,
 }: {
   readonly spec: ClusterSpec;
   readonly plan: ClusterPlan;
 }): string {
-  const from = isLoopback(publishAddress) ? "this machine only" : `any network that reaches ${publishAddress}`;
+  const remote = allow ? `${allow.join(", ")} and the cluster's hosts` : `any network that reaches ${publishAddress}`;
+  const from = isLoopback(publishAddress) ? "this machine only" : remote;
   return `clients connect from ${from}, with ${parametersOf(plan, nodes[0]!.name).ssl_min_protocol_version} or newer`;
 }
 
 export const isLoopback = (address: string) => address.startsWith("127.") || address === "::1";
+
+/** The networks of `allow`, and the hosts' own addresses. A host's loopback clients arrive from the gateway of the Docker network. */
+export const allowedNetworks = ({ allow = [], hosts }: Pick<ClusterSpec, "allow" | "hosts">): string[] => [
+  ...new Set([...allow, ...hosts.flatMap(({ address }) => (isLoopback(address) ? [] : `${address}/32`))]),
+];

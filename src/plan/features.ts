@@ -1,11 +1,25 @@
+import { allowList } from "../features/allowList/feature.ts";
 import { backups } from "../features/backups/feature.ts";
 import { slots } from "../features/cdc/feature.ts";
 import { databases } from "../features/databases/feature.ts";
+import { directPorts } from "../features/directPorts/feature.ts";
 import { logical } from "../features/logical/feature.ts";
+import { maxLag } from "../features/maxLag/feature.ts";
 import { monitoring } from "../features/monitoring/feature.ts";
 import { notify } from "../features/notify/feature.ts";
 import { pooling } from "../features/pooler/feature.ts";
 import type { Feature } from "../model/feature.ts";
 
 /** All optional features, in the order in which they are read and planned. */
-export const features: readonly Feature[] = [logical, databases, slots, pooling, backups, monitoring, notify];
+export const features: readonly Feature[] = [
+  logical,
+  databases,
+  slots,
+  pooling,
+  allowList,
+  directPorts,
+  maxLag,
+  backups,
+  monitoring,
+  notify,
+];

@@ -1,5 +1,5 @@
 import { renderEtcd, renderEtcdMember } from "../cluster/config/etcd.ts";
-import { renderHaproxy } from "../cluster/config/haproxy.ts";
+import { allowingOnly, renderHaproxy } from "../cluster/config/haproxy.ts";
 import { renderMembers, renderNode, renderPatroni } from "../cluster/config/patroni.ts";
 import { isMultiHost, serviceAddress } from "../model/addresses.ts";
 import {
@@ -14,6 +14,7 @@ import {
 import { type ClusterSpec, type NodeSpec, nodesWithClusterVersion, stableNameOf } from "../model/clusterSpec.ts";
 import { planArbiters, planNode, planProxies } from "../model/containers.ts";
 import type { AddressResolver } from "../model/feature.ts";
+import { allowedNetworks } from "../model/guarantees.ts";
 import { findParameter, versionOf, versionOfNode } from "../model/postgres/versions.ts";
 import { features } from "./features.ts";
 import { renderSettings } from "./settings.ts";
@@ -106,7 +107,11 @@ function renderCoreFiles(
     ...(isMultiHost(spec)
       ? Object.fromEntries(names.map((name) => [`${name}/etcd.yml`, renderEtcdMember(name, names, at)]))
       : { "etcd.yml": renderEtcd() }),
-    "haproxy.cfg": renderHaproxy(listeners, isMultiHost(spec) ? at : undefined),
+    "haproxy.cfg": renderHaproxy(
+      listeners,
+      isMultiHost(spec) ? at : undefined,
+      spec.allow && allowingOnly(allowedNetworks(spec)),
+    ),
   };
 }
 

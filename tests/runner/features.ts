@@ -8,7 +8,7 @@ const backups = src("features/backups/**", "image/{backup,repository,jobs}/**");
 const connections = src(
   "cluster/proxy/**",
   "cluster/config/haproxy.ts",
-  "features/pooler/**",
+  "features/{pooler,allowList,directPorts,maxLag}/**",
   "image/{proxy,pooler}/**",
 );
 const deployment = [

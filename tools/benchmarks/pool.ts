@@ -9,7 +9,7 @@ const clients = 500;
 /** A hand-configured PgBouncer: one role, with its password in an auth file. */
 const manualScript = `cd /run/postgresql; cat > users.txt
 sed -e 's|^\\* = .*|* = host=${internalHostName("proxy")} port=5432|' -e '/^auth_/d' > pgbouncer.ini <<'END'
-${renderPgbouncer({ parameters: { max_connections: `${clients + 100}` }, pooling: { port: 0, size: 20 }, roles: [], hosts: [{ address: "" }] })}END
+${renderPgbouncer({ parameters: { max_connections: `${clients + 100}` }, pooling: { port: 0, size: 20 }, database: "app", databases: [], roles: [], hosts: [{ address: "" }] })}END
 printf '%s\\n' 'auth_type = scram-sha-256' 'auth_file = /run/postgresql/users.txt' 'logfile = /tmp/pgbouncer.log' \\
   'pidfile = /tmp/pgbouncer.pid' >> pgbouncer.ini
 pgbouncer -d pgbouncer.ini`;

@@ -40,7 +40,8 @@ export function addMonitoringCommands({ stackVerb, done, onCluster }: Cli): void
     "Print a connection string, with its password. In $(…), npm run needs --silent.",
     "0 printed; 1 an error.",
   )
-    .addOption(new Option("--pooled", "through the pool (`pooling` in the stack file)").conflicts("readOnly"))
+    .addOption(new Option("--pooled", "through the pool (`pooling` in the stack file)").conflicts("direct"))
+    .option("--direct", "to the nodes, without the proxy (`nodes[].directPort` in the stack file)")
     .option("--read-only", "to any healthy standby")
     .option("--container", "for a container in the cluster's Docker network")
     .addOption(databaseOption)

@@ -23,6 +23,11 @@ export function addToolCommands({ verb, stackVerb, done, onCluster }: Cli): void
     .addOption(new Option("--scenario <name>", "the fault, see below").choices(scenarioNames).default("kill"))
     .addOption(positiveIntegerOption("--clients <number>", "clients that write").default(8))
     .option("--pooled", "clients connect through the pool (`pooling` in the stack file)")
+    .addOption(
+      new Option("--direct", "clients connect to the nodes (`nodes[].directPort` in the stack file)").conflicts(
+        "pooled",
+      ),
+    )
     .addOption(positiveIntegerOption("--rate <number>", "total rows per second").default(500))
     .addOption(jsonOption)
     .addHelpText("after", `\nScenarios:\n${scenarioList}`)

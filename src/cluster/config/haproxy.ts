@@ -34,6 +34,26 @@ const forClients: ProxyOptions = {
 };
 
 /**
+ * The options of the clients' proxy with an allow-list. Every connection is then logged, with the address and port that
+ * `pg_stat_activity` shows for it.
+ */
+export const allowingOnly = (networks: readonly string[]): ProxyOptions => ({
+  ...forClients,
+  scripts: "\n  lua-load /usr/local/share/local_networks.lua",
+  rules: (role) =>
+    [
+      "log stdout format raw daemon",
+      "option logasap",
+      'log-format "client %ci:%cp %[var(txn.verdict,accepted)] at %b; server %s sees %bi:%bp"',
+      ...networks.map((network) => `acl allowed src ${network}`),
+      "acl allowed lua.from-local-network -m int eq 1",
+      "tcp-request content set-var(txn.verdict) str(refused) unless allowed",
+      "tcp-request content reject unless allowed",
+      forClients.rules(role),
+    ].join("\n  "),
+});
+
+/**
  * HAProxy passes TLS through, and checks each node's role on its role port. Names are resolved continuously, because a
  * replaced container has a new address. A dead server's last address is kept, or connections at that moment would hang.
  * Docker may reassign that address to another node meanwhile, so each node also reports its name.

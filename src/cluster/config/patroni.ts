@@ -1,15 +1,18 @@
 import { type Address, hostAndPort, isMultiHost, type Service } from "../../model/addresses.ts";
 import type { ClusterSpec, NodeSpec } from "../../model/clusterSpec.ts";
+import { allowedNetworks } from "../../model/guarantees.ts";
 import { paths } from "../../model/paths.ts";
 import { asYaml } from "../../util/yaml.ts";
 
 /** Patroni's local configuration, the same on every node. The dynamic configuration cannot override it. */
 export function renderPatroni(
-  { database, backups, baseBackupMaxRate, hosts, nodes }: ClusterSpec,
+  { database, backups, baseBackupMaxRate, hosts, nodes, allow, maxLag }: ClusterSpec,
   arbiters: readonly Address[],
   logins: readonly string[],
 ): string {
   const upgrading = nodes.some(({ postgres }) => postgres !== undefined) ? [upgradeRole, upgradeCopyRole] : [];
+  // Without direct ports, clients reach a node only through a proxy or a pooler, never at its port for other hosts.
+  const directClients = allow && nodes.some(({ directPort }) => directPort) ? allow : [];
   const { ca, certificate } = paths;
   const client = { sslmode: "verify-full", sslrootcert: ca, sslcert: certificate, sslkey: certificate };
   return asYaml({
@@ -32,6 +35,7 @@ export function renderPatroni(
     // Fast failover, with synchronous replication only: standbys detach from a primary that has not responded for this
     // many seconds.
     succession: { silence: 2 },
+    ...(maxLag && { max_lag: maxLag }),
     bootstrap: {
       initdb: [
         "data-checksums",
@@ -70,6 +74,7 @@ export function renderPatroni(
         database,
         ["samenet", ...(isMultiHost({ hosts }) ? hosts.map(({ address }) => `${address}/32`) : [])],
         [...logins.map((role) => ["postgres", role] as const), ...upgrading.map((role) => ["all", role] as const)],
+        allow ? ["samenet", ...allowedNetworks({ allow: directClients, hosts })] : ["all"],
       ),
       pg_ident: [
         "node postgres replicator",
@@ -110,15 +115,18 @@ export const limitedGroup = "postgres_cluster_limited";
 /**
  * pg_hba.conf; the first matching line applies. `internal`: the networks from which nodes log in with the cluster's
  * certificate, which are `samenet` and the other hosts. `logins`: further roles that log in that way, each with its
- * database. No superuser can log in over the network, except while one cluster copies another for an upgrade.
+ * database. `clients`: the networks from which roles log in with a password. No superuser can log in over the network,
+ * except while one cluster copies another for an upgrade.
  */
 function accessRules(
   database: string,
   internal: readonly string[],
   logins: readonly (readonly [to: string, role: string])[],
+  clients: readonly string[],
 ): string[] {
   const application = `"${database}"`;
   const fromNodes = (to: string) => internal.map((from) => `hostssl ${to} ${from} cert map=node`);
+  const fromClients = (to: string) => clients.map((from) => `hostssl ${to} ${from} scram-sha-256`);
   return [
     "local all,replication postgres peer",
     // Patroni queries its own server for the timeline, as the operating system user postgres.
@@ -135,13 +143,13 @@ function accessRules(
     ...fromNodes("all backup"),
     "hostssl all replicator,rewind,subscriber,backup all reject",
     ...logins.flatMap(([to, role]) => [...fromNodes(`${to} ${role}`), `hostssl all ${role} all reject`]),
-    `hostssl postgres,${application} monitor all scram-sha-256`,
+    ...fromClients(`postgres,${application} monitor`),
     // Declared roles are members of the databases' owners, without their rights.
-    `hostssl samerole +${limitedGroup} all scram-sha-256`,
+    ...fromClients(`samerole +${limitedGroup}`),
     `hostssl all +${limitedGroup} all reject`,
     "hostssl template0,template1 all all reject",
     // Includes databases that applications create themselves.
-    "hostssl all all all scram-sha-256",
+    ...fromClients("all all"),
   ];
 }
 

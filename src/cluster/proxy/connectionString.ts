@@ -1,6 +1,8 @@
-import { isMultiHost } from "../../model/addresses.ts";
+import { type Address, findHost, isMultiHost } from "../../model/addresses.ts";
 import type { ClusterPlan } from "../../model/clusterPlan.ts";
-import { paths, proxyHostName } from "../../model/paths.ts";
+import { stackConfigPath } from "../../model/clusterSpec.ts";
+import { internalHostName, paths, proxyHostName } from "../../model/paths.ts";
+import { UserError } from "../../util/userError.ts";
 
 /** The connection string for a container in the cluster's network that has the CA file at /etc/postgres-cluster/ca.crt. */
 export function containerConnectionString(
@@ -29,12 +31,55 @@ export function connectionString(
   password: string,
   caFile: string,
 ): string {
-  const { owner, database, hosts, dnsName } = plan;
-  const addresses = (dnsName && isMultiHost(plan) ? [dnsName] : hosts.map(({ address }) => address)).map(
-    (host) => `${host.includes(":") ? `[${host}]` : host}:${port}`,
+  const { hosts, dnsName } = plan;
+  const names = dnsName && isMultiHost(plan) ? [dnsName] : hosts.map(({ address }) => address);
+  const uri = formatUri(
+    plan,
+    names.map((host) => ({ host, port })),
+    password,
+    caFile,
   );
-  // So that a dead host does not delay the clients that try it first.
-  const timeout = isMultiHost(plan) ? "&connect_timeout=2" : "";
-  const query = `sslmode=verify-full&sslrootcert=${encodeURIComponent(caFile).replaceAll("%2F", "/")}${timeout}`;
-  return `postgresql://${owner}:${encodeURIComponent(password)}@${addresses.join(",")}/${database}?${query}`;
+  return isMultiHost(plan) ? `${uri}&${skipDeadHosts}` : uri;
+}
+
+/** So that a dead host does not delay the clients that try it first. libpq allows no less. */
+const skipDeadHosts = "connect_timeout=2";
+
+function formatUri(
+  { owner, database }: Pick<ClusterPlan, "owner" | "database">,
+  addresses: readonly Address[],
+  password: string,
+  caFile: string,
+): string {
+  const hosts = addresses.map(({ host, port }) => `${host.includes(":") ? `[${host}]` : host}:${port}`);
+  const query = `sslmode=verify-full&sslrootcert=${encodeURIComponent(caFile).replaceAll("%2F", "/")}`;
+  return `postgresql://${owner}:${encodeURIComponent(password)}@${hosts.join(",")}/${database}?${query}`;
+}
+
+/** The addresses at which clients reach the nodes without the proxy. Empty without `directPort`. */
+export const directEndpoints = ({ nodes, hosts }: ClusterPlan): (Address & { readonly node: string })[] =>
+  nodes.flatMap(({ name, host, directPort }) =>
+    directPort ? { node: name, host: findHost(hosts, host)!.address, port: directPort } : [],
+  );
+
+/**
+ * The connection URI that lists the nodes themselves, among which the driver looks for the primary, or for a standby.
+ * `container`: for a container in the cluster's network. That network reaches only the nodes on its own host by name.
+ */
+export function directConnectionString(
+  plan: ClusterPlan,
+  password: string,
+  caFile: string,
+  { readOnly = false, container = false } = {},
+): string {
+  const addresses = directEndpoints(plan).map((each) =>
+    container && !isMultiHost(plan) ? { host: internalHostName(each.node), port: 5432 } : each,
+  );
+  if (addresses.length === 0) {
+    throw new UserError(
+      `Stack ${plan.stack} has no direct ports. Give each node in ${stackConfigPath(plan.stack)} a \`directPort\`, and run \`up\`.`,
+    );
+  }
+  const uri = formatUri(plan, addresses, password, container ? paths.clientCa : caFile);
+  return `${uri}&${skipDeadHosts}&target_session_attrs=${readOnly ? "prefer-standby" : "primary"}`;
 }

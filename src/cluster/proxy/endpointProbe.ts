@@ -33,7 +33,7 @@ export const probeEndpoints = (plan: ClusterPlan, port: number): Promise<Endpoin
  * Checks without a password whether a client could log in at a published port: a server that asks for the password is
  * up. Returns the validity period of the server's certificate, or the error.
  */
-async function probeHost(plan: ClusterPlan, port: number, host: string): Promise<Validity | NoAnswer> {
+export async function probeHost(plan: ClusterPlan, port: number, host: string): Promise<Validity | NoAnswer> {
   let atPasswordRequest: Validity | NoAnswer | undefined;
   const client: pg.Client = new pg.Client({
     ...probeClientConfig(host, port),

@@ -68,6 +68,12 @@ export async function explainFailure(plan: ClusterPlan, error: unknown): Promise
   const { code, routine } = error as pg.DatabaseError;
   if (code === "53300" && routine === "InitializeSessionUserId") return { ...result, isAtLimit: true };
   const host = clientHost(publishAddress);
+  if (
+    plan.allow &&
+    !isLoopback(host) &&
+    /Connection terminated unexpectedly|ECONNRESET|login rejected|no pg_hba/.test(result.noAnswer)
+  )
+    return { ...result, remedy: "check that `allow` has the address of the machine that runs this command" };
   if ((error as NodeJS.ErrnoException).syscall !== "connect" || !isLoopback(host)) return result;
   const details = await engineAt().getNetwork(network).inspect().catch(noAnswer);
   const gateway = "IPAM" in details && details.IPAM?.Config?.find(({ Gateway }) => Gateway)?.Gateway;

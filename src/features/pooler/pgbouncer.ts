@@ -1,7 +1,7 @@
 import { keepalive, type ProxyOptions, renderHaproxy } from "../../cluster/config/haproxy.ts";
 import { defaultParameters } from "../../cluster/config/settings.ts";
 import { isMultiHost } from "../../model/addresses.ts";
-import type { Listener } from "../../model/clusterPlan.ts";
+import { type Listener, loginsOf } from "../../model/clusterPlan.ts";
 import type { ClusterSpec } from "../../model/clusterSpec.ts";
 import { parseNumber } from "../../model/keys/parameters.ts";
 import { paths } from "../../model/paths.ts";
@@ -20,27 +20,33 @@ const waitTimeoutSeconds = 120;
 const authQuery = "SELECT name, secret FROM postgres_cluster.secret_of($1)";
 
 /** Lists every role, also one without a limit, because PgBouncer keeps the old settings of a role that a reload no longer lists. */
-function renderUsers({ roles, hosts }: Pick<ClusterSpec, "roles" | "hosts">): string {
-  const limits = roles
-    .filter(({ remove }) => !remove)
-    .map(
-      ({ name, connectionLimit }) => `${name} = max_user_connections=${roleConnectionLimit(connectionLimit, hosts)}\n`,
-    );
-  return `[users]\n${authUser} = pool_size=${authConnections}\n${limits.join("")}`;
+function renderUsers(spec: PoolerInputs): string {
+  const lines = poolerRoles(spec).map((name) => {
+    const limit = roleConnectionLimit(spec.roles.find((role) => role.name === name)?.connectionLimit, spec.hosts);
+    return `${name} = max_user_connections=${limit}${spec.pooling!.sessionRoles?.includes(name) ? " pool_mode=session" : ""}\n`;
+  });
+  return `[users]\n${authUser} = pool_size=${authConnections}\n${lines.join("")}`;
 }
 
+type PoolerInputs = LimitInputs & Pick<ClusterSpec, "database" | "databases" | "roles" | "pooling" | "allow">;
+
+/** The declared roles that can log in through the pooler. */
+export const poolerRoles = (spec: PoolerInputs): string[] => [spec.database, ...loginsOf(spec).map(({ name }) => name)];
+
 /** Renders pgbouncer.ini. PgBouncer passes each client's SCRAM authentication through, so neither it nor the server stores a password. */
-export function renderPgbouncer(spec: Pick<ClusterSpec, "parameters" | "hosts" | "roles" | "pooling">): string {
+export function renderPgbouncer(spec: PoolerInputs): string {
   const { ca, certificate } = paths;
   const settings = {
     listen_addr: "*",
     listen_port: poolPort,
     unix_socket_dir: paths.socketDirectory,
-    auth_type: "scram-sha-256",
+    // The container writes this file from `allow.list`.
+    ...(spec.allow ? { auth_type: "hba", auth_hba_file: "/tmp/pgbouncer_hba.conf" } : { auth_type: "scram-sha-256" }),
     auth_user: authUser,
     auth_dbname: "postgres",
     auth_query: authQuery,
-    pool_mode: "transaction",
+    pool_mode: spec.pooling!.mode ?? "transaction",
+    ...(spec.pooling!.resetSession && { server_reset_query_always: 1 }),
     default_pool_size: Math.min(spec.pooling!.size, poolerConnectionLimit(spec)),
     max_client_conn: 10_000,
     // Every JDBC driver sends this parameter, and current servers already behave as it requests.
@@ -66,7 +72,7 @@ export function renderPgbouncer(spec: Pick<ClusterSpec, "parameters" | "hosts" |
     tcp_keepidle: keepalive.idle,
     tcp_keepintvl: keepalive.interval,
     tcp_keepcnt: keepalive.count,
-    log_connections: 0,
+    log_connections: spec.allow ? 1 : 0,
     log_disconnections: 0,
     log_stats: 0,
   };
@@ -84,15 +90,18 @@ const poolerFrontend = (maxConnections: number): ProxyOptions => ({
   accept: "10s",
   // Transactions get ten seconds to finish on a primary that is stopping.
   scripts: ` 20\n  lua-load /usr/local/share/pool.lua ${maxConnections}`,
-  rules: () => `tcp-request content lua.await-primary`,
+  // `await-server` sends a cancel request to all standbys, since any of them may be running the query.
+  rules: (role) =>
+    `${role === "standby" ? "tcp-request content lua.await-server\n  " : ""}tcp-request content lua.await-${role}`,
 });
 
-/** Renders the pooler's own route to the primary. The pooler must not depend on the proxy, which updates replace. */
+/** Renders the pooler's own route to the nodes with `role`. The pooler must not depend on the proxy, which updates replace. */
 export const renderPoolProxy = (
   spec: LimitInputs & { readonly listeners: readonly Listener[] },
   at?: Parameters<typeof renderHaproxy>[1],
+  role: Listener["role"] = "primary",
 ): string => {
-  const listeners = spec.listeners.filter(({ name }) => name === "primary");
+  const listeners = spec.listeners.filter(({ name }) => name === role).map((each) => ({ ...each, internal: 5432 }));
   return renderHaproxy(listeners, at, poolerFrontend(poolerConnectionLimit(spec)));
 };
 

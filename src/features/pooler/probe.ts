@@ -9,13 +9,22 @@ import {
   tryLogin,
 } from "../../cluster/proxy/loginProbe.ts";
 import { examineEndpoints } from "../../cluster/proxy/unreachableEndpoints.ts";
-import { type ContainerPlan, clientScope, containersWithRole, dockerCommand } from "../../model/clusterPlan.ts";
+import {
+  type ClusterPlan,
+  type ContainerPlan,
+  clientScope,
+  containersWithRole,
+  dockerCommand,
+} from "../../model/clusterPlan.ts";
 import { type Finding, fail, pass } from "../../model/finding.ts";
+import type { Secrets } from "../../model/secrets.ts";
 import { type Evidence, writableNodes } from "../../observe/evidence.ts";
 import type { Probe } from "../../observe/probe.ts";
 import { commandLine } from "../../util/commandLine.ts";
+import { type Pooler, poolersOf } from "./poolers.ts";
 
 interface PoolerLogins {
+  readonly pooler: Pooler;
   readonly owner: LoginSuccess | LoginFailure;
   readonly violations: readonly string[];
 }
@@ -27,50 +36,50 @@ const refusalCodes = ["08P01", "28P01"];
 const loginTimeoutMs = 20_000;
 
 /** Verifies that the pooler admits the owner, and rejects a superuser and a wrong password, as the proxy does. */
-export const poolerProbe: Probe<PoolerLogins | undefined> = {
-  async gather({ plan, secrets }) {
-    if (plan.pooling === undefined) return undefined;
-    const { port } = plan.pooling;
-    const config = probeClientConfig(await findReachableHost(plan, port), port);
-    const ssl = { ca: secrets.caCertificate };
-    const timeouts = { connectionTimeoutMillis: loginTimeoutMs, query_timeout: loginTimeoutMs };
-    const client = { ...config, ...timeouts, user: plan.owner, database: plan.database, password: secrets.owner, ssl };
-    const [owner, ...violations] = await Promise.all([
-      tryLogin(plan, client),
-      tryForbiddenLogin("a superuser", { ...client, user: "postgres" }, refusalCodes),
-      tryForbiddenLogin(
-        "a client with a wrong password",
-        { ...client, password: `not ${secrets.owner}` },
-        refusalCodes,
-      ),
-    ]);
-    return { owner, violations: violations.flat() };
-  },
-  judge(result, evidence) {
-    if (result === undefined) return [];
-    const { owner, violations } = result;
-    // An unreachable pooler has already been reported.
-    if (evidence.pool && "noAnswer" in firstReachable(evidence.pool)) return [];
-    if ("noAnswer" in owner) return examinePooler(evidence, [owner]);
-    const remedy = `${commandLine("up")} --stack ${evidence.plan.stack}`;
-    return violations.map((what) => fail("pool", `through the pooler, ${what}`, remedy));
-  },
+export const poolerProbe: Probe<readonly PoolerLogins[]> = {
+  gather: ({ plan, secrets }) => Promise.all(poolersOf(plan).map((pooler) => tryLogins(plan, secrets, pooler))),
+  judge: (results, evidence) => results.flatMap((logins) => judgeLogins(logins, evidence)),
 };
 
+async function tryLogins(plan: ClusterPlan, secrets: Secrets, pooler: Pooler): Promise<PoolerLogins> {
+  const { port } = pooler;
+  const config = probeClientConfig(await findReachableHost(plan, port), port);
+  const ssl = { ca: secrets.caCertificate };
+  const timeouts = { connectionTimeoutMillis: loginTimeoutMs, query_timeout: loginTimeoutMs };
+  const client = { ...config, ...timeouts, user: plan.owner, database: plan.database, password: secrets.owner, ssl };
+  const [owner, ...violations] = await Promise.all([
+    tryLogin(plan, client),
+    tryForbiddenLogin("a superuser", { ...client, user: "postgres" }, refusalCodes),
+    tryForbiddenLogin("a client with a wrong password", { ...client, password: `not ${secrets.owner}` }, refusalCodes),
+  ]);
+  return { pooler, owner, violations: violations.flat() };
+}
+
+function judgeLogins({ pooler, owner, violations }: PoolerLogins, evidence: Evidence): Finding[] {
+  const endpoints = evidence.poolers?.[pooler.name];
+  // An unreachable pooler has already been reported.
+  if (endpoints && "noAnswer" in firstReachable(endpoints)) return [];
+  if ("noAnswer" in owner) return examinePooler(evidence, pooler, [owner]);
+  if (owner.standby !== (pooler.routesTo === "standby"))
+    return examinePooler(evidence, pooler, [{ noAnswer: `the server behind it is not a ${pooler.routesTo}` }]);
+  const remedy = `${commandLine("up")} --stack ${evidence.plan.stack}`;
+  return violations.map((what) => fail("pool", `through the pooler, ${what}`, remedy));
+}
+
 /** Checks the pooler's endpoints. Skipped without a primary, because the pooler then makes clients wait. */
-export function examinePooler(evidence: Evidence, endpoints: readonly EndpointState[]): Finding[] {
+export function examinePooler(evidence: Evidence, pooler: Pooler, endpoints: readonly EndpointState[]): Finding[] {
   const result = firstReachable(endpoints);
   const { plan, containers, at } = evidence;
   const scope = clientScope(plan);
-  const pools = containersWithRole(plan, "pool").filter(({ name }) => containers[name]?.state === "running");
+  const pools = containersWithRole(plan, pooler.name).filter(({ name }) => containers[name]?.state === "running");
   if (pools.length === 0 || writableNodes(evidence, scope).length === 0) return [];
-  const address = formatEndpoints(plan, plan.pooling!.port);
+  const address = formatEndpoints(plan, pooler.port);
   if ("noAnswer" in result) {
     // The pooler relays the server's errors, and in that case a restart would only disconnect the working clients.
     const remedy = `fix the other findings first, and check again; if the problem persists: ${dockerCommand(plan, "restart", pools[0]!.name)}`;
     return [fail("pool", `clients cannot connect at ${address}: ${result.noAnswer}`, remedy)];
   }
-  const unreachable = examineEndpoints(evidence, "pool", plan.pooling!.port, endpoints);
+  const unreachable = examineEndpoints(evidence, pooler.name, pooler.port, endpoints);
   return [
     ...(unreachable.length > 0 ? unreachable : [pass("pool", `clients can connect at ${address}`)]),
     examineValidity(plan, "the pooler's certificate", result, at),
@@ -83,5 +92,7 @@ function examineImageAge({ plan, containers }: Evidence, pools: readonly Contain
   const nodeImages = plan.nodes.map(({ name }) => containers[name]?.image);
   if (pools.every(({ name }) => nodeImages.includes(containers[name]?.image))) return [];
   const detail = "has older packages than the nodes; updating the pooler makes its clients reconnect";
-  return [{ ...pass("packages", detail, "pool"), remedy: `${commandLine("update")} --stack ${plan.stack} --pool` }];
+  return [
+    { ...pass("packages", detail, pools[0]!.role), remedy: `${commandLine("update")} --stack ${plan.stack} --pool` },
+  ];
 }

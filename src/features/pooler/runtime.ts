@@ -5,6 +5,7 @@ import type { Repair, RuntimeFeature } from "../../cluster/runtimeFeature.ts";
 import { isClientScope } from "../../model/clusterPlan.ts";
 import { examineFailedDeallocate, findFailedDeallocate } from "./deallocatedStatements.ts";
 import { authUser } from "./pgbouncer.ts";
+import { type Pooler, poolersOf } from "./poolers.ts";
 import { examinePooler, poolerProbe } from "./probe.ts";
 
 /**
@@ -45,8 +46,8 @@ async function ensureAuthQuery(client: Client, repair: Repair): Promise<void> {
 
 declare module "../../observe/evidence.ts" {
   interface Evidence {
-    /** For each host: the pooler's certificate, if a client gets as far as the TLS handshake. */
-    readonly pool?: readonly EndpointState[];
+    /** By pooler, for each host: the pooler's certificate, if a client gets as far as the TLS handshake. */
+    readonly poolers?: Readonly<Partial<Record<Pooler["name"], readonly EndpointState[]>>>;
     readonly failedDeallocate?: string | undefined;
   }
 }
@@ -55,11 +56,17 @@ export const pooling: RuntimeFeature = {
   async observe(plan, servers) {
     if (!plan.pooling) return {};
     const deallocation = servers.then((each) => findFailedDeallocate(plan, each));
-    const [pool, failedDeallocate] = await Promise.all([probeEndpoints(plan, plan.pooling.port), deallocation]);
-    return { pool, failedDeallocate };
+    const probes = poolersOf(plan).map(async ({ name, port }) => [name, await probeEndpoints(plan, port)]);
+    const [endpoints, failedDeallocate] = await Promise.all([Promise.all(probes), deallocation]);
+    return { poolers: Object.fromEntries(endpoints), failedDeallocate };
   },
-  examine: (evidence) =>
-    evidence.pool ? [...examinePooler(evidence, evidence.pool), ...examineFailedDeallocate(evidence)] : [],
+  examine: (evidence) => [
+    ...poolersOf(evidence.plan).flatMap((pooler) => {
+      const endpoints = evidence.poolers?.[pooler.name];
+      return endpoints ? examinePooler(evidence, pooler, endpoints) : [];
+    }),
+    ...examineFailedDeallocate(evidence),
+  ],
   probe: poolerProbe as RuntimeFeature["probe"] & {},
   async reconcile({ plan, scope, withClient }, repair) {
     // Also on the new nodes of an upgrade, so that they are ready for the cutover.

@@ -13,6 +13,7 @@ from draining import still_primary
 from local_server import connect_local
 from monotonic_clock import clock
 from patching import wrap
+from replay_lag import REPLAYED, ReplayLag
 from wal import EMPTY_COMMIT
 
 # A standby that is past the end of the previous timeline is sent that timeline again and again, but has the next one's history file.
@@ -94,6 +95,7 @@ class RoleMonitor:
         self.patroni = patroni
         self.primary_check = PrimaryCheck(patroni)
         self.stall_detector = StallDetector()
+        self.replay_lag, self.is_lagging = ReplayLag(), False
         self.server = None
         self.follows = False
         self.serves_clients = True
@@ -142,7 +144,7 @@ class RoleMonitor:
         only once it has streamed from the primary."""
         if self.server is None:
             self.server = connect_local(application_name="role")
-            self.follows = False
+            self.follows, self.replay_lag = False, ReplayLag()
             # Planning takes longer than executing.
             self.server.cursor().execute(
                 f"prepare role_query as select pg_is_in_recovery(), ({CLIENT_ROUTING}), {RECEIVED}"
@@ -154,14 +156,28 @@ class RoleMonitor:
             if not self.follows:
                 cursor.execute(IS_FOLLOWING)
                 ((self.follows,),) = cursor.fetchall()
+            self.is_lagging = in_recovery and self.exceeds_max_lag(cursor)
         if in_recovery:
             is_stale = self.stall_detector.is_stalled(int(received or 0), self.patroni.ha.cluster)
             return "standby" if self.follows and not is_stale else ""
         return "primary" if self.primary_check.is_certain(self.server) else ""
 
+    def exceeds_max_lag(self, cursor: Any) -> bool:
+        """Without a primary, the last verdict stands: no standby can catch up, and none falls further behind."""
+        max_lag, cluster = self.patroni.config.get("max_lag"), self.patroni.ha.cluster
+        if not max_lag:
+            return False
+        if cluster is None or not cluster.leader:
+            return self.is_lagging
+        cursor.execute(REPLAYED)
+        ((replayed,),) = cursor.fetchall()
+        return self.replay_lag.measure(cluster.status.last_lsn, int(replayed or 0), time.monotonic()) > max_lag
+
     def current_role(self) -> str:
         if time.monotonic() - self.seen_at >= self.poll_intervals.get(self.seen, 0) + self.timeout:
             return ""
+        if self.seen == "standby" and self.is_lagging:
+            return "lagging"
         return self.seen if self.serves_clients or not self.seen else "follower"
 
 

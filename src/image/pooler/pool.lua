@@ -1,4 +1,5 @@
--- For the HAProxy between PgBouncer and the nodes: holds each connection until there is a free connection slot and a primary.
+-- For the HAProxy between PgBouncer and the nodes: holds each connection until there is a free connection slot and a primary or,
+-- in the pooler of the standbys, a standby.
 
 -- Runs a command on PgBouncer's admin console, which admits the same Unix user. Returns the rows, each a list of strings, or nothing if the
 -- command failed.
@@ -82,20 +83,26 @@ local max_connections = tonumber((...)) or math.huge -- the configuration of an 
 local await_slot = loadfile("/usr/local/share/connection_limit.lua")(max_connections, pgbouncer_command, reclaim_connections)
 local cancel_request = string.pack(">I4", 80877102)
 
-core.register_action("await-primary", { "tcp-req" }, function(txn)
+local function await_server(txn, role)
   local is_cancel = (txn.req:data(0, 8) or ""):sub(5) == cancel_request
   if not is_cancel and not await_slot(txn.f:src_port()) then
     txn:done()
   end
   while true do
-    for _, server in pairs(core.backends.primary.servers) do
-      if server:get_stats().status:find("^UP") and fetch_role(server):find("^primary") then
+    for _, server in pairs(core.backends[role].servers) do
+      if server:get_stats().status:find("^UP") and fetch_role(server):find("^" .. role) then
         return
       end
     end
     core.msleep(20)
   end
-end)
+end
+
+for _, role in ipairs({ "primary", "standby" }) do
+  core.register_action("await-" .. role, { "tcp-req" }, function(txn)
+    await_server(txn, role)
+  end)
+end
 
 -- A primary that is about to stop withdraws its role, and waits for the pool to drain. One that does not respond at all is slow or dead.
 core.event_sub({ "SERVER_DOWN" }, function(_, event)

@@ -1,5 +1,8 @@
 #!/usr/bin/python3
-"""The pooler container: runs PgBouncer, and an HAProxy between it and the nodes (see `pool.lua`). Serves metrics on waiting clients."""
+"""The pooler container: runs PgBouncer, and an HAProxy between it and the nodes (see `pool.lua`). Serves metrics on waiting clients.
+
+The optional argument names its folder of configuration files: `pool`, or `pool-ro` for the pooler of the standbys.
+"""
 
 import os
 import resource
@@ -11,10 +14,11 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from access_rules import write_access_rules
 from metrics import Metric, render, serve_metrics
 from reconnect import open_console, run_command, watch_session_defaults
 
-CONFIG = Path("/etc/postgres-cluster/pool")
+CONFIG = Path("/etc/postgres-cluster")
 SHUTDOWN_TIMEOUT = 10  # seconds that open transactions get at shutdown
 MAX_FILES = 20_000  # enough for all client and server connections
 PORT = 8012
@@ -34,10 +38,10 @@ def raise_file_limit(wanted: int) -> int:
     return files
 
 
-def config_path(files: int, own: Path) -> Path:
+def config_path(files: int, own: Path, name: str = "pool") -> Path:
     """The PgBouncer configuration to use. With a low file limit, writes one to `own` with a lower `max_client_conn`, so that surplus
     clients get an error instead of hanging."""
-    declared = CONFIG / "pgbouncer.ini"
+    declared = CONFIG / name / "pgbouncer.ini"
     if files >= MAX_FILES:
         return declared
     # The setting continues the last section of the included file. Naming that section again would reset it.
@@ -60,9 +64,10 @@ def render_metrics() -> str:
         return render(queue_metrics(run_command(console, "show pools")), HELP)
 
 
-def main() -> None:
-    proxy = subprocess.Popen(["haproxy", "-W", "-f", f"{CONFIG}/haproxy.cfg"])
-    pool = subprocess.Popen(["pgbouncer", config_path(raise_file_limit(MAX_FILES), Path("/tmp/pgbouncer.ini"))])
+def main(name: str = "pool") -> None:
+    write_access_rules()
+    proxy = subprocess.Popen(["haproxy", "-W", "-f", f"{CONFIG}/{name}/haproxy.cfg"])
+    pool = subprocess.Popen(["pgbouncer", config_path(raise_file_limit(MAX_FILES), Path("/tmp/pgbouncer.ini"), name)])
     threading.Thread(target=serve_metrics, args=(PORT, render_metrics), daemon=True).start()
     threading.Thread(target=watch_session_defaults, daemon=True).start()
 
@@ -70,10 +75,14 @@ def main() -> None:
         pool.send_signal(signal.SIGINT)  # safe shutdown: PgBouncer rejects new transactions
         signal.alarm(SHUTDOWN_TIMEOUT)
 
+    def reload(_signum: int, _frame: object) -> None:
+        write_access_rules()
+        pool.send_signal(signal.SIGHUP)
+
     for each in (signal.SIGTERM, signal.SIGINT):
         signal.signal(each, stop)
     signal.signal(signal.SIGALRM, lambda *_: pool.kill())
-    signal.signal(signal.SIGHUP, lambda *_: pool.send_signal(signal.SIGHUP))
+    signal.signal(signal.SIGHUP, reload)
     signal.signal(signal.SIGUSR2, lambda *_: proxy.send_signal(signal.SIGUSR2))
     # Neither process is useful without the other, so both exit together, and Docker restarts the container.
     while True:
@@ -83,4 +92,4 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    main()
+    main(*sys.argv[1:])

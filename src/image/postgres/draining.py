@@ -14,6 +14,7 @@ from collections.abc import Callable
 from typing import Any
 
 import psycopg2
+from files import read_text
 from local_server import children, connect_local
 
 # Seconds. A node that shuts down does not renew its lease, which lasts 20 s.
@@ -24,10 +25,13 @@ LATE_CONNECT = 0.15
 # Only the pooler logs in with the cluster's certificate as other roles than these.
 POOLED = """select coalesce(extract(epoch from clock_timestamp() - xact_start), 0),
         format('pid %s of %s%s, since %s s: %s', pid, usename, ' (' || nullif(application_name, '') || ')',
-            extract(epoch from clock_timestamp() - xact_start)::int, left(regexp_replace(query, '\\s+', ' ', 'g'), 60))
+            extract(epoch from clock_timestamp() - xact_start)::int, left(regexp_replace(query, '\\s+', ' ', 'g'), 60)), usename
     from pg_stat_activity join pg_stat_ssl using (pid)
     where backend_type = 'client backend' and client_dn = '/CN=node'
         and usename <> all ('{replicator,rewind,subscriber,backup}')"""
+
+# The roles in session mode, or `*` for all. Their clients keep their server connections, so waiting for those would be in vain.
+SESSION_ROLES = "/etc/postgres-cluster/pool/session-roles"
 
 # The pooler's role for password lookups. The pooler would keep such a connection open for a third of a second.
 AUTH_USER = "postgres_cluster_pool"
@@ -40,9 +44,10 @@ still_primary = threading.Event()
 
 
 def pooled_sessions(cursor: Any, minimum: float = 0) -> list[str]:
-    """Describes the pooler's sessions whose transaction is at least `minimum` seconds old; all of them by default."""
+    """Describes the pooler's sessions in transaction mode whose transaction is at least `minimum` seconds old; all by default."""
     cursor.execute(POOLED)
-    return [session for age, session in cursor.fetchall() if age >= minimum]
+    kept = set(read_text(SESSION_ROLES, absent="").split())
+    return [session for age, session, role in cursor.fetchall() if age >= minimum and not kept & {role, "*"}]
 
 
 def logging_in(server: Any) -> list[str]:

@@ -127,6 +127,10 @@ export const clusterKeys = {
         schema: version,
         otherwise: "the cluster's `postgres`",
       },
+      directPort: {
+        text: "The host port at which clients reach this node without the proxy. It adds the output `directConnectionString`, for drivers that find the primary themselves. See [Network access](../how-to/network-access.md#connect-without-the-proxy).",
+        schema: port,
+      },
       port: {
         text: "The host port that routes to this node. Required on each subscriber.",
         schema: port,

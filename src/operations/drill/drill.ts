@@ -12,10 +12,10 @@ import { UserError } from "../../util/userError.ts";
 import type { Pace } from "./clients.ts";
 import type { ScenarioName } from "./scenarioNames.ts";
 import { scenarios } from "./scenarios.ts";
-import { type Account, Witness } from "./witness.ts";
+import { type Account, Witness, type WitnessOptions } from "./witness.ts";
 
 /** The write load, and the fault to inject. */
-export interface DrillOptions extends Pace {
+export interface DrillOptions extends Pace, Pick<WitnessOptions, "writersConnectionString"> {
   readonly scenario: ScenarioName;
   /** Whether the clients connect through the pooler. */
   readonly pooled?: boolean | undefined;
@@ -61,7 +61,7 @@ const recoveryTimeoutMs = 120_000;
 export async function runDrill(
   plan: ClusterPlan,
   connectionString: string,
-  { scenario, clients, rate, pooled }: DrillOptions,
+  { scenario, clients, rate, pooled, writersConnectionString }: DrillOptions,
   onEvent: (event: DrillEvent) => void,
   interrupted: AbortSignal,
 ): Promise<DrillResult> {
@@ -75,6 +75,7 @@ export async function runDrill(
     clients,
     rate,
     pooled,
+    writersConnectionString,
     nodeAt: (address) => nodeAt(plan, address),
   });
   const events: DrillEvent[] = [];

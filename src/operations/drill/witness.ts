@@ -17,6 +17,8 @@ import {
 
 /** The connection string must route to the primary. */
 export interface WitnessOptions extends Pick<Workload, "connectionString" | "clients" | "rate" | "pooled"> {
+  /** For the writing clients only, if they list the nodes and look for the primary themselves. */
+  readonly writersConnectionString?: string | undefined;
   /** Returns the name of the node that currently has this address. */
   readonly nodeAt?: (address: string) => Promise<string>;
 }
@@ -108,6 +110,7 @@ export class Witness implements AsyncDisposable {
     witness.clientsDone = runClients(
       {
         ...options,
+        connectionString: options.writersConnectionString ?? options.connectionString,
         applicationName: witness.table,
         query: (number) => ({ name: "insert", text, values: [number] }),
         done: (attempt) => witness.record(attempt),

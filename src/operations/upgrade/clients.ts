@@ -1,3 +1,4 @@
+import pg from "pg";
 import { upgradeCopyRole, upgradeRole } from "../../cluster/config/patroni.ts";
 import { closeToClients, setUpgradeState } from "../../cluster/upgradeState.ts";
 import { Shell } from "../../docker/shell.ts";
@@ -11,8 +12,11 @@ const fromClients = `from pg_stat_activity left join pg_stat_ssl using (pid)
   where backend_type in ('client backend', 'pg_cron') and datname <> 'postgres' and usename <> all ('{subscriber,backup,${upgradeRole},${upgradeCopyRole}}')
     and (usename, application_name) <> ('postgres', 'postgres-cluster')`;
 
-/** Among client sessions, only the pooler's present the cluster's certificate. */
-const isPooled = "client_dn = '/CN=node'";
+/** SQL for the sessions that the pooler releases after their transaction. Among clients, only the pooler has the cluster's certificate. */
+const isPooled = ({ plan: { pooling } }: Side) =>
+  pooling?.mode === "session"
+    ? "false"
+    : `client_dn = '/CN=node' and usename <> all (array[${(pooling?.sessionRoles ?? []).map(pg.escapeLiteral)}]::name[])`;
 
 const findSessions = (side: Side, condition: string) =>
   side.rows<Blocker>(blockersQuery(`array(select pid ${fromClients} and ${condition})`));
@@ -27,7 +31,7 @@ export async function awaitLongTransactions(side: Side, update: (detail: string)
   const haveEnded = async () => {
     const long = await findSessions(
       side,
-      `(${isPooled} or backend_xid is not null) and xact_start < now() - interval '1 s'`,
+      `(${isPooled(side)} or backend_xid is not null) and xact_start < now() - interval '1 s'`,
     );
     blocking = [...long, ...(await side.rows<Blocker>(blockersQuery("array[0]")))];
     if (blocking.length > 0) update(`waiting for ${blocking[0]!.who}`);
@@ -58,7 +62,7 @@ export async function disconnectClients(side: Side): Promise<void> {
   let blocking: readonly Blocker[] = [];
   const hasPoolerLeft = async () => {
     const isRoutingUpdated = !side.plan.pooling || performance.now() > start + routingDelayMs;
-    blocking = await findSessions(side, isPooled);
+    blocking = await findSessions(side, isPooled(side));
     return (isRoutingUpdated && blocking.length === 0) || undefined;
   };
   await until(hasPoolerLeft, { timeout: 5000, interval: 10, onTimeout: () => blockedError(blocking) });

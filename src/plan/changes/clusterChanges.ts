@@ -170,7 +170,9 @@ function endpointChanges(old: ClusterSpec, spec: ClusterSpec): readonly Change[]
   ];
   const [was, is] = [old.publishAddress, spec.publishAddress];
   const opened =
-    isLoopback(was) && !isLoopback(is) && "other machines can reach the database, bypassing host firewalls";
+    isLoopback(was) &&
+    !isLoopback(is) &&
+    `${spec.allow ? "the machines in `allow`" : "other machines"} can reach the database, bypassing host firewalls`;
   const closed = !isLoopback(was) && isLoopback(is) && "other machines can no longer reach the database";
   const changes = change(
     "proxy",

@@ -167,6 +167,7 @@ function readNodes(
       resources: readResources(section.section("resources"), derivesShmSize, resources),
       ...(nodeVersion !== version && { postgres: nodeVersion }),
       ...readHost(section, hosts),
+      ...defined({ directPort: section.read("directPort") }),
       ...(mode === "logical" &&
         defined({ port: section.read("port"), follows: section.read("follows"), succeeds: section.read("succeeds") })),
     };

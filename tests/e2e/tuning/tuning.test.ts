@@ -55,7 +55,7 @@ test("slow statements are logged and ranked, without bind parameters or the clus
     ).toEqual([]);
 });
 
-test("the bloat estimate is what `vacuum full` frees, and a fillfactor is not bloat", async () => {
+test("the bloat estimate is what a rewrite frees, and a fillfactor is not bloat", async () => {
   const rows = "as select id, repeat('x', 100) from generate_series(1, 50000) id";
   await asApplication(`create table bloated ${rows}; delete from bloated where id % 4 <> 0;
     create table sparse with (fillfactor = 50) ${rows}`);
@@ -63,8 +63,8 @@ test("the bloat estimate is what `vacuum full` frees, and a fillfactor is not bl
   const { largestTables, bloatedTables } = await top();
   expect(largestTables.slice(0, 2).map(({ table }) => table)).toEqual(["public.sparse", "public.bloated"]);
   expect(bloatedTables.map(({ table }) => table)).toEqual(["public.bloated"]);
-  await asApplication("vacuum full bloated");
-  const after = (await top()).largestTables.find(({ table }) => table === "public.bloated")!;
+  await asApplication("create table compact as table bloated");
+  const after = (await top()).largestTables.find(({ table }) => table === "public.compact")!;
   const { tableBytes, bloatBytes } = bloatedTables[0]!;
   expect(bloatBytes! / (tableBytes - after.tableBytes)).toBeCloseTo(1, 1);
 });
@@ -76,10 +76,12 @@ test("`top` shows a lock queue without joining it, and its command ends the bloc
   await blocker.query("begin");
   const { pid } = (await blocker.query("select pg_backend_pid() as pid from sparse limit 1")).rows[0];
   const migration = asApplication("alter table sparse add note text");
-  await expect.poll(top, { timeout: 60_000 }).toMatchObject({
-    locks: [{ pid, state: "idle in transaction", blockedBy: [] }, { blockedBy: [pid] }],
-    largestTables: expect.arrayContaining([expect.objectContaining({ table: "public.sparse" })]),
-  });
+  await expect
+    .poll(() => top(), { timeout: 60_000 })
+    .toMatchObject({
+      locks: [{ pid, state: "idle in transaction", blockedBy: [] }, { blockedBy: [pid] }],
+      largestTables: expect.arrayContaining([expect.objectContaining({ table: "public.sparse" })]),
+    });
   await cluster.paste(/`(npm run psql .*)`/.exec((await cluster.run("top")).stdout)![1]!);
   await migration;
   expect((await top()).locks).toEqual([]);

@@ -1,0 +1,123 @@
+import { once } from "node:events";
+import pg from "pg";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { freePorts, startCluster, type TestCluster } from "../../support/cluster.ts";
+import { query } from "../../support/query.ts";
+
+/** Session mode, session resets, the pooler of the standbys, and `maxLag`, on one cluster. */
+let cluster: TestCluster;
+let pooling: { readonly port: number; readonly readOnlyPort: number };
+
+const url = async (...options: string[]) => (await cluster.run("url", ...options)).stdout.trim();
+const eventually = { timeout: 60_000 };
+
+async function connect(address: string): Promise<pg.Client> {
+  const client = new pg.Client(address);
+  client.on("error", () => {}); // the next query reports it
+  await client.connect();
+  onTestFinished(() => client.end());
+  return client;
+}
+
+/** The nodes that six concurrent transactions reach. */
+async function nodesBehind(address: string): Promise<string[]> {
+  const sql = "select current_setting('test.node') as node, pg_sleep(1)";
+  const rows = await Promise.all(Array.from({ length: 6 }, () => query(address, sql)));
+  return [...new Set((rows.flat() as { node: string }[]).map(({ node }) => node))].sort();
+}
+
+async function standbys(): Promise<string[]> {
+  const primary = await cluster.primary();
+  return cluster.plan.nodes.flatMap(({ name }) => (name === primary ? [] : name));
+}
+
+beforeAll(async () => {
+  const port = await freePorts();
+  pooling = { port, readOnlyPort: port + 1 };
+  cluster = await startCluster("quorum", {
+    nodes: ["pg-1", "pg-2", "pg-3"].map((name) => ({ name, parameters: { "test.node": name } })),
+    databases: [{ name: "jobs" }],
+    pooling: { ...pooling, sessionRoles: ["jobs"] },
+    backups: { enabled: false },
+  });
+});
+afterAll(() => cluster?.[Symbol.asyncDispose]());
+
+test("a role in session mode has LISTEN, advisory locks and DEALLOCATE", async () => {
+  const address = await url("--pooled", "--role", "jobs");
+  const [one, other] = [await connect(address), await connect(address)];
+  await one.query("listen work; select pg_advisory_lock(1)");
+  const notified = once(one, "notification", { signal: AbortSignal.timeout(30_000) });
+  await other.query("notify work, 'now'");
+  expect(await notified).toMatchObject([{ payload: "now" }]);
+  expect((await other.query("select pg_try_advisory_lock(1) as got")).rows).toEqual([{ got: false }]);
+  await one.query({ name: "pdo_stmt_1", text: "select 1" });
+  await one.query("deallocate pdo_stmt_1");
+});
+
+test("a switchover does not wait for session mode, keeps other clients connected, and moves reads off the new primary", async () => {
+  const reads = await url("--pooled", "--read-only");
+  expect(await nodesBehind(reads)).toEqual(await standbys());
+  const [session, transactions] = [
+    await connect(await url("--pooled", "--role", "jobs")),
+    await connect(await url("--pooled")),
+  ];
+  await session.query("begin; select pg_sleep(1)");
+  await cluster.run("switchover", "--wait"); // would refuse an open transaction in transaction mode
+  await expect(session.query("select")).rejects.toThrow();
+  await transactions.query("create table events (id int)");
+  await expect.poll(() => nodesBehind(reads), eventually).toEqual(await standbys());
+});
+
+test("`maxLag` takes a lagging standby out of both read-only ports, and `status` names it", async () => {
+  cluster.configure({ maxLag: "3s" });
+  await cluster.up();
+  const [lagging, current] = (await standbys()) as [string, string];
+  const ports = [await url("--read-only"), await url("--pooled", "--read-only")];
+  await cluster.sql(lagging, "select pg_wal_replay_pause()");
+  await query(await url(), "insert into events values (1)");
+  for (const port of ports) await expect.poll(() => nodesBehind(port), eventually).toEqual([current]);
+  expect(await cluster.try("status")).toMatchObject({
+    exitCode: 1,
+    stdout: expect.stringContaining(`${lagging}: is more than 3s behind`),
+  });
+  await cluster.sql(lagging, "select pg_wal_replay_resume()");
+  await expect.poll(() => nodesBehind(ports[0]!), eventually).toEqual([lagging, current]);
+  await expect.poll(() => cluster.try("status"), eventually).toMatchObject({ exitCode: 0 });
+});
+
+test("with `resetSession`, one client's SET reaches no other, and prepared statements still work", async () => {
+  const address = await url("--pooled");
+  const [one, other] = [await connect(address), await connect(address)];
+  const seenByOther = async () => {
+    await one.query("set work_mem = '77MB'");
+    return (await other.query({ name: "memory", text: "select current_setting('work_mem') as value" })).rows[0].value;
+  };
+  expect(await seenByOther()).toBe("77MB");
+  await one.query("reset all");
+  cluster.configure({ pooling: { ...pooling, size: 1, resetSession: true } });
+  expect(Object.values(await cluster.run("preview")).join("\n")).toContain(
+    "jobs: connected clients lose their session state",
+  );
+  await cluster.up();
+  expect([await seenByOther(), await seenByOther()]).toEqual(["4MB", "4MB"]);
+});
+
+test("a role that is removed from `sessionRoles` shares its server connection again", async () => {
+  const address = await url("--pooled", "--role", "jobs");
+  const [one, other] = [await connect(address), await connect(address)];
+  await one.query("select");
+  const second = other.query({ text: "select", query_timeout: 20_000 } as pg.QueryConfig); // `size` is 1
+  expect((await second).rowCount).toBe(1);
+});
+
+test("`mode: session` applies to every role, and the pooler of the standbys can be removed", async () => {
+  const readPooler = cluster.container("pool-ro");
+  cluster.configure({ pooling: { port: pooling.port, mode: "session" }, allow: ["192.0.2.0/24"] });
+  await cluster.up();
+  const address = await url("--pooled");
+  const [one, other] = [await connect(address), await connect(address)];
+  await one.query("select pg_advisory_lock(2)");
+  expect((await other.query("select pg_try_advisory_lock(2) as got")).rows).toEqual([{ got: false }]);
+  expect(await readPooler.inspect()).toBeUndefined();
+});
