@@ -48,8 +48,8 @@ export class PostgresCluster extends pulumi.ComponentResource {
       const cluster = createContext(this, declaration, provider); // runs the preflight checks
 
       const networks = createNetworks(cluster);
-      const volumes = createVolumes(cluster);
       const images = createImages(cluster);
+      const volumes = createVolumes(cluster, images);
       const credentials = createCredentials(cluster);
       const files = writeConfigFiles(cluster, { volumes, images, credentials });
       const infrastructure = { networks, volumes, images, files };

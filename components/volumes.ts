@@ -1,7 +1,14 @@
 import * as docker from "@pulumi/docker";
+import * as pulumi from "@pulumi/pulumi";
+import { provideDataVolume } from "../src/cluster/nodes/dataFolder.ts";
+import { findPingError } from "../src/docker/clusterContainers.ts";
+import { engineAt } from "../src/docker/engine.ts";
+import type { NodePlan } from "../src/model/clusterPlan.ts";
 import { dockerLabels } from "./containers.ts";
 import type { ClusterContext } from "./context.ts";
 import { type Host, hostOfContainer, type PerHost, perHost } from "./hosts.ts";
+import type { Images } from "./image.ts";
+import { abort } from "./runtime.ts";
 
 export interface Volumes {
   /** The rendered config files. */
@@ -13,11 +20,11 @@ export interface Volumes {
 }
 
 /** A retained volume outlives the stack: `destroy` only drops it from the state, and a later `up` adopts it by name. */
-const retained = { retainOnDelete: true, ignoreChanges: ["name", "labels", "driver"] };
+const retained = { retainOnDelete: true, ignoreChanges: ["name", "labels", "driver", "driverOpts"] };
 
-export function createVolumes(cluster: ClusterContext): Volumes {
+export function createVolumes(cluster: ClusterContext, images: PerHost<Images>): Volumes {
   const { plan, prefix } = cluster;
-  const create = (host: Host, resource: string, name: string, options = {}) =>
+  const create = (host: Host, resource: string, name: pulumi.Input<string>, options = {}) =>
     new docker.Volume(resource, { name, labels: dockerLabels(plan.stack) }, { ...host.options, ...options });
   const config = perHost(cluster, (host) => create(host, host.resourceName("config"), plan.configVolume));
   const alive = perHost(cluster, (host) => create(host, host.resourceName("alive"), plan.aliveVolume));
@@ -27,8 +34,28 @@ export function createVolumes(cluster: ClusterContext): Volumes {
     if (keeps === undefined) return [];
     const resource = `${prefix}${keeps.resource ?? `${name}-data`}`;
     const host = hostOfContainer(cluster, container);
-    byResource[resource] ??= create(host, resource, keeps.volume, keeps.forGood ? retained : {});
+    const node = plan.nodes.find((each) => each.name === name);
+    const volume = node?.dataFolder ? bindToFolder(cluster, node, host, images.get(host)!) : keeps.volume;
+    byResource[resource] ??= create(host, resource, volume, keeps.forGood ? retained : {});
     return [[name, byResource[resource]] as const];
   });
   return { config, alive, data: Object.fromEntries(data) };
+}
+
+/** Creates the volume of a node with `storage.folder`, which needs a container to create its subfolder. Pulumi adopts it by name. */
+function bindToFolder(
+  { plan: { stack }, driftSummary }: ClusterContext,
+  node: NodePlan,
+  host: Host,
+  { main, copyHooks }: Images,
+): pulumi.Input<string> {
+  if (pulumi.runtime.isDryRun()) return node.keeps.volume;
+  const afterPreflightAndImage = pulumi.all([driftSummary, ...copyHooks.map(({ stdout }) => stdout)]);
+  return pulumi.all([host.dockerHost, main, afterPreflightAndImage]).apply(async ([address, image]) => {
+    const engine = engineAt(address);
+    // An unreachable host must not block the update of the others.
+    if ((await findPingError(engine)) === undefined)
+      await provideDataVolume({ engine, stack, image }, node).catch(abort);
+    return node.keeps.volume;
+  });
 }

@@ -14,6 +14,8 @@ export interface JobOptions {
   readonly image: string;
   /** Volumes by mount path; they must exist, or Docker would create them. Append `:ro` to a name for read-only. */
   readonly volumes?: Readonly<Record<string, string>>;
+  /** Folders of the host by mount path. Docker refuses a missing one, which it would create for `volumes`. */
+  readonly existingFolders?: Readonly<Record<string, string>>;
   /** The mount path of an anonymous volume, which is removed with the container. */
   readonly scratch?: string;
   /** A container whose volumes are mounted too, as with `--volumes-from`. */
@@ -44,7 +46,18 @@ export class JobContainer implements AsyncDisposable {
   }
 
   static async start(options: JobOptions, engine: Docker = engineAt()): Promise<JobContainer> {
-    const { stack, purpose, image, volumes = {}, scratch, beside, limits, network, chown } = options;
+    const {
+      stack,
+      purpose,
+      image,
+      volumes = {},
+      existingFolders = {},
+      scratch,
+      beside,
+      limits,
+      network,
+      chown,
+    } = options;
     await removeNeverStarted(stack, engine);
     const name = `${stack}-${purpose}-${randomUUID().slice(0, 8)}`;
     const handle = await engine.createContainer({
@@ -66,6 +79,7 @@ export class JobContainer implements AsyncDisposable {
         SecurityOpt: ["no-new-privileges:true"],
         ...(limits && { Memory: limits.memory, MemorySwap: limits.memory, ShmSize: limits.shmSize }),
         Binds: Object.entries(volumes).map(([path, volume]) => volume.replace(/^([^:]*)/, `$1:${path}`)),
+        Mounts: Object.entries(existingFolders).map(([Target, Source]) => ({ Type: "bind", Source, Target })),
         ...(beside && { VolumesFrom: [beside] }),
         Tmpfs: { "/run/postgresql": "uid=999,gid=999,mode=0770" },
       },

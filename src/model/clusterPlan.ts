@@ -93,6 +93,8 @@ export interface NodePlan extends ContainerPlan {
   readonly directPort?: number;
   /** The data volume, `<stack>-<name>-data`. */
   readonly keeps: NonNullable<ContainerPlan["keeps"]>;
+  /** The folder of the host in which the data volume has its subfolder; undefined for Docker's own folder. */
+  readonly dataFolder?: string;
   /** The name of the node's Patroni cluster. */
   readonly scope: string;
   readonly resources: ResourcesSpec;

@@ -75,6 +75,8 @@ export interface NodeSpec {
   readonly postgres?: number;
   /** Multi-host clusters only: the name of the node's host. */
   readonly host?: string;
+  /** The node's `storage.folder`; undefined if its data is in Docker's own folder. */
+  readonly dataFolder?: string;
   /** The host port at which clients reach this node without the proxy. */
   readonly directPort?: number;
   /** Mode logical: a subscriber's port on the host. */

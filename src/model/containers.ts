@@ -47,7 +47,7 @@ export const clientBindAddress = (
 
 export function planNode(spec: ClusterSpec, node: NodeSpec): NodePlan {
   const { stack, mode, nodes, internalPorts } = spec;
-  const { name, resources, follows, host, directPort } = node;
+  const { name, resources, follows, host, directPort, dataFolder } = node;
   const index = nodes.filter((each) => each.host === host && each.postgres === node.postgres).indexOf(node);
   const version = versionOfNode(spec, node);
   const placement = host && { host, published: nodePorts(internalPorts!, index, version) };
@@ -61,6 +61,7 @@ export function planNode(spec: ClusterSpec, node: NodeSpec): NodePlan {
     ...(directPort && { directPort }),
     ...planContainer(spec, "node", { name, command: ["node"], ports, metrics: { port: 8008 }, ...placement }),
     keeps: { volume: `${stack}-${name}-data`, path: paths.dataVolume, forGood: true },
+    ...(dataFolder && { dataFolder }),
     scope: mode === "logical" ? (follows ?? name) : scopeOf(stack, version),
     ...(version !== defaultVersion && { postgres: version }),
     resources,

@@ -1,5 +1,6 @@
 import type Docker from "dockerode";
 import { forgetData } from "../cluster/dataRecord.ts";
+import { deleteDataVolume } from "../cluster/nodes/dataFolder.ts";
 import { dataVolumes } from "../cluster/nodes/volumes.ts";
 import { findReachableEngines, findUnreachableHosts, listForeignContainers } from "../docker/clusterContainers.ts";
 import { isMultiHost } from "../model/addresses.ts";
@@ -49,8 +50,11 @@ export async function destroy({ stack, yes, deleteData, forget, rest }: DestroyO
     : await destroyResources(prepared, plan, engines, mustConfirm, rest);
   if (code !== 0) return code;
 
-  const kept = (await Promise.all(engines.map((engine) => dataVolumes(plan, engine)))).flat();
-  const volumes = kept.map(({ name }) => name).sort();
+  const kept = await Promise.all(engines.map((engine) => dataVolumes(plan, engine)));
+  const volumes = kept
+    .flat()
+    .map(({ name }) => name)
+    .sort();
   if (volumes.length === 0) {
     if (deleteData) forgetData(stack);
     process.stdout.write(`No data volume of stack ${stack} is left.\n`);
@@ -58,7 +62,9 @@ export async function destroy({ stack, yes, deleteData, forget, rest }: DestroyO
     deleteData &&
     (!mustConfirm || (await confirm(`Delete the data in ${volumes.join(", ")}? This cannot be undone.`)))
   ) {
-    await Promise.all(kept.map((each) => each.remove()));
+    // One at a time, so that an error is about the only volume that is half removed.
+    for (const [index, engine] of engines.entries())
+      for (const volume of kept[index]!) await deleteDataVolume(engine, stack, volume);
     forgetData(stack);
     process.stdout.write(`Deleted the data volumes ${volumes.join(", ")}.\n`);
   } else {

@@ -157,7 +157,8 @@ export async function findDataLoss(plan: ClusterPlan): Promise<string | undefine
   const listed = await Promise.all((await findReachableEngines(plan)).map((engine) => engine.listVolumes()));
   // Docker returns null for no volumes, despite the type.
   const present = new Set(listed.flatMap(({ Volumes }) => (Volumes ?? []).map(({ Name }) => Name)));
-  if (clientNodes(plan).some(({ keeps }) => present.has(keeps.volume))) return undefined;
+  // A folder outlives its volume. The hook that writes the config files finds out whether the folder has data.
+  if (clientNodes(plan).some(({ keeps, dataFolder }) => dataFolder || present.has(keeps.volume))) return undefined;
   return explainLoss(plan, present.has(backupsVolume(plan.stack)));
 }
 
@@ -204,7 +205,7 @@ async function findShortageOnHost(
   if (host !== undefined && (await findPingError(engine))) return undefined;
   const { Volumes } = await engine.listVolumes();
   const present = new Set(Volumes.map(({ Name }) => Name));
-  const added = after.nodes.filter((node) => node.host === host && !present.has(node.keeps.volume));
+  const added = after.nodes.filter((node) => node.host === host && !node.dataFolder && !present.has(node.keeps.volume));
   await using connections = new Connections();
   const sizes = await Promise.all(
     before.scopes.map(async (scope) => {

@@ -1,4 +1,5 @@
 import { isIP } from "node:net";
+import { posix } from "node:path";
 import * as v from "valibot";
 import { commandName } from "../../util/commandLine.ts";
 import { containerRestarts, dataDurabilities, modes } from "../clusterSpec.ts";
@@ -85,6 +86,20 @@ const resources = {
   },
 } satisfies Keys;
 
+const storage = {
+  folder: {
+    text: "An existing folder on the Docker host, in which each node gets a subfolder for its data. It cannot be changed for an existing node. See [Storage](../how-to/storage.md).",
+    schema: v.pipe(
+      v.string("is not text"),
+      v.regex(/^\/\P{Cc}*$/u, "is not an absolute path"),
+      v.transform((folder) => posix.resolve(folder)),
+      v.notValue("/", "is the root folder"),
+      v.description("an absolute path on the Docker host: /mnt/nvme/pg"),
+    ),
+    otherwise: "Docker's own folder for volumes",
+  },
+} satisfies Keys;
+
 const parameters = {
   text: "PostgreSQL configuration parameters for all nodes, with the names, values and units of postgresql.conf.",
   type: "Readonly<Record<string, string | number | boolean>>",
@@ -118,6 +133,7 @@ export const clusterKeys = {
         otherwise: "no overrides",
       },
       resources: { text: "Resource limits that override the cluster's `resources` on this node.", keys: resources },
+      storage: { text: "Overrides the cluster's `storage` on this node.", keys: storage },
       host: {
         text: "The host on which the node runs. Required if `hosts` is set.",
         schema: v.pipe(v.string("is not text"), v.description("the name of one of `hosts`")),
@@ -215,6 +231,7 @@ export const clusterKeys = {
   },
   parameters,
   resources: { text: "The resource limits of each node's container.", keys: resources },
+  storage: { text: "Where the nodes keep their data.", keys: storage },
   tuning: {
     text: "`auto` derives PostgreSQL's memory, WAL, autovacuum, parallelism and planner parameters, and `shmSize`, from each node's `resources`. It also enables `pg_stat_statements` and the logging of slow statements. `parameters` take precedence. See [Tuning](../how-to/tuning.md).",
     schema: choice(["none", "auto"], "kind of tuning"),

@@ -1,6 +1,7 @@
 import { basename, join } from "node:path";
 import { text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
+import { provideDataVolume } from "../../cluster/nodes/dataFolder.ts";
 import { engineOf } from "../../docker/clusterContainers.ts";
 import type { Container } from "../../docker/container.ts";
 import { JobContainer } from "../../docker/job.ts";
@@ -34,6 +35,8 @@ export interface RestoreContext {
   readonly plan: ClusterPlan;
   readonly image: string;
   readonly prepared: Prepared;
+  /** Set if a user's own program declares the cluster. */
+  readonly inProgram?: true;
 }
 
 /**
@@ -49,11 +52,8 @@ export async function startRestoreJob(restore: RestoreContext, node?: NodePlan):
   const needsTransfer = node && isOnOtherHost(backups, node);
   const dataVolume = needsTransfer ? undefined : node?.keeps.volume;
   const engine = engineOf(source, s3 && node ? node.host : backups!.host);
-  if (!needsTransfer)
-    await engine.createVolume({
-      Name: dataVolume ?? backupsVolume(stack),
-      Labels: stackLabels(node ? plan.stack : stack),
-    });
+  if (!node) await engine.createVolume({ Name: backupsVolume(stack), Labels: stackLabels(stack) });
+  else if (!needsTransfer) await provideDataVolume({ engine, stack: plan.stack, image }, node);
   const job = await JobContainer.start(
     {
       stack: plan.stack,
@@ -87,7 +87,7 @@ export async function startReceiverJob(restore: RestoreContext, node: NodePlan):
   const { source, plan, image } = restore;
   if (!isOnOtherHost(source.backups, node)) return undefined;
   const engine = engineOf(plan, node.host);
-  await engine.createVolume({ Name: node.keeps.volume, Labels: stackLabels(plan.stack) });
+  await provideDataVolume({ engine, stack: plan.stack, image }, node);
   return JobContainer.start(
     { stack: plan.stack, purpose: "home", image, volumes: { [mountPath]: node.keeps.volume } },
     engine,
@@ -154,7 +154,7 @@ const idleArchiveMs = 15 * 60_000;
  * recent WAL in the archive that came neither from the data on this machine nor from a cluster that this Pulumi stack once deployed.
  */
 export async function refuseOtherWriter(restore: RestoreContext, job: Container, volumeJob: Container, stanza: string) {
-  const { prepared, plan } = restore;
+  const { prepared, plan, inProgram } = restore;
   const { stack } = plan;
   const repository = (...command: string[]) => job.run(["pgbackrest", ...command, "--output=json"]);
   const listed: Readonly<Record<string, { time?: number }>> = JSON.parse(
@@ -172,13 +172,14 @@ export async function refuseOtherWriter(restore: RestoreContext, job: Container,
     ?.slice(12);
   const control = await volumeJob.exec(["pg_controldata", restorePaths.data]);
   if (writerSystemId && writerSystemId === /Database system identifier: +(\d+)/.exec(control.stdout)?.[1]) return;
-  const history: readonly { message: string }[] = JSON.parse(
-    await capturePulumi(prepared, ["stack", "history", "--json", "--stack", stack]),
-  );
+  // The history of a program's stack does not show whether this cluster was ever deployed.
+  const history: readonly { message: string }[] = inProgram
+    ? []
+    : JSON.parse(await capturePulumi(prepared, ["stack", "history", "--json", "--stack", stack]));
+  const testAdvice = inProgram ? "" : `To test a restore: ${commandLine("restore")} --stack ${stack} --as NEW\n`;
   if (history.some(({ message }) => message !== imageUpdateMessage)) return;
   throw new UserError(`Another cluster seems to be writing to this repository: it last archived WAL ${Math.ceil(ageMs / 1000)} s ago. If both clusters wrote there, neither could be restored.
-To test a restore: ${commandLine("restore")} --stack ${stack} --as NEW
-If the other cluster is permanently gone: ${commandLine("restore")} --stack ${stack} --in-place --take-over`);
+${testAdvice}If the other cluster is permanently gone: ${commandLine("restore")} --stack ${stack} --in-place --take-over`);
 }
 
 /** The message of a Pulumi update that only built the image. It is read back from the stack's history, so it must not change. */

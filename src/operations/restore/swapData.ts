@@ -1,3 +1,4 @@
+import { provideDataVolume } from "../../cluster/nodes/dataFolder.ts";
 import { pickNewestNodes, surveyVolumes } from "../../cluster/nodes/volumes.ts";
 import { containerOf, engineOf } from "../../docker/clusterContainers.ts";
 import type { Container } from "../../docker/container.ts";
@@ -50,6 +51,9 @@ async function onEachHost<T>(
 ): Promise<readonly T[]> {
   const results = plan.hosts.map(async (host) => {
     const engine = engineOf(plan, host.name);
+    // A folder may have data although its volume is gone, and the next `up` would adopt that data.
+    for (const node of plan.nodes.filter((each) => each.dataFolder && each.host === host.name))
+      await provideDataVolume({ engine, stack: plan.stack, image }, node);
     const { Volumes } = await engine.listVolumes();
     const containersOnHost = plan.containers.filter((each) => each.host === host.name);
     const mounts = containersOnHost.flatMap(({ name, role, keeps }) => {

@@ -139,8 +139,10 @@ export function estimateResources(
   const nodeSizes = nodes.map(({ scope }) => sizes.find((size) => size.scope === scope)!);
   const largest = Math.max(...sizes.map(({ data }) => data));
   const keepsBackups = containersWithRole(plan, "backup").some((each) => each.host === host);
+  // `disk` is the one with Docker's volumes, which a `storage.folder` need not be on.
+  const inVolumes = nodeSizes.filter((_, index) => !nodes[index]!.dataFolder);
   const needed =
-    sum(nodeSizes.map(({ data }) => data + Math.min(data, 2 ** 30))) +
+    sum(inVolumes.map(({ data }) => data + Math.min(data, 2 ** 30))) +
     largest * (keepsBackups ? 2.5 : Math.sign(nodes.length) / 2);
   const minimum = sum(nodeSizes.map((size) => size.memory));
   const maximum = sum(nodes.map(({ resources }) => resources.memory));

@@ -1,3 +1,4 @@
+import { howToMoveData } from "../../cluster/nodes/dataFolder.ts";
 import { isMultiHost } from "../../model/addresses.ts";
 import { buildArgsOf } from "../../model/buildArgs.ts";
 import { type Change, change, difference, markAccessLoss } from "../../model/change.ts";
@@ -46,6 +47,12 @@ export function containerChanges(old: ClusterSpec, spec: ClusterSpec, name: stri
   const moved = isMultiHost(old) && isMultiHost(spec) ? difference("host", before!.host, after!.host) : [];
   return [
     ...change("refused", versions, [name], versionChangeWarning),
+    ...change(
+      "refused",
+      moved.length > 0 ? [] : difference("storage.folder", before!.dataFolder, after!.dataFolder),
+      [name],
+      howToMoveData,
+    ),
     ...change("clone", moved, [name], moved.length > 0 && `its old data volume stays on host ${before!.host}`),
     ...change("replace", difference("shmSize", formatSize(was!.shmSize), formatSize(is!.shmSize)), [name]),
     ...change("inPlace", difference("memory", formatSize(was!.memory), formatSize(is!.memory)), [name]),

@@ -155,6 +155,7 @@ function readNodes(
 ): readonly NodeSpec[] {
   const sections = root.sections("nodes", "a list of nodes, each { name: pg-1 }");
   const names = sections.map((section) => section.get("name"));
+  const dataFolder = root.section("storage").read("folder");
   const nodes = sections.map((section, index): NodeSpec => {
     const nodeVersion = section.read("postgres") ?? version;
     const first = names.indexOf(names[index]);
@@ -167,7 +168,10 @@ function readNodes(
       resources: readResources(section.section("resources"), derivesShmSize, resources),
       ...(nodeVersion !== version && { postgres: nodeVersion }),
       ...readHost(section, hosts),
-      ...defined({ directPort: section.read("directPort") }),
+      ...defined({
+        directPort: section.read("directPort"),
+        dataFolder: section.section("storage").read("folder") ?? dataFolder,
+      }),
       ...(mode === "logical" &&
         defined({ port: section.read("port"), follows: section.read("follows"), succeeds: section.read("succeeds") })),
     };
