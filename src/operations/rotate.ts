@@ -6,7 +6,9 @@ import { editStackConfig } from "../plan/stackFile/edit.ts";
 import { loadSpecFromFile } from "../plan/stackFile/fromFile.ts";
 import { Connections } from "../postgres/connections.ts";
 import { type AppliedCluster, appliedCluster } from "../reconcile/appliedCluster.ts";
+import { hasStackFile, loadProgramSpec } from "../reconcile/loadPlan.ts";
 import { checkPasswordRotation, outputsNeedVerification } from "../reconcile/passwordRotation.ts";
+import { askForArgument } from "../reconcile/programSpec.ts";
 import { prepare } from "../toolchain/prepare.ts";
 import { commandLine } from "../util/commandLine.ts";
 import { replaceFile } from "../util/replaceFile.ts";
@@ -28,6 +30,11 @@ interface RotateOptions {
  */
 export async function rotate(options: RotateOptions): Promise<number> {
   const { stack } = options;
+  if (!hasStackFile(stack)) {
+    const { rotation } = await loadProgramSpec(stack);
+    const entries = Object.entries({ ...rotation, ...nextRotation(options, rotation, rotation) });
+    throw askForArgument(stack, `rotation: { ${entries.map((entry) => entry.join(": ")).join(", ")} }`);
+  }
   const prepared = await prepare({ pulumi: true, docker: "answers", stack });
   const { rotation: declared } = await loadSpecFromFile(prepared.project, stack);
   const applied = await appliedCluster(prepared, stack);

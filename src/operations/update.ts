@@ -9,8 +9,11 @@ import { editStackValue } from "../plan/stackFile/edit.ts";
 import { loadSpecFromFile } from "../plan/stackFile/fromFile.ts";
 import { Patroni } from "../postgres/patroni.ts";
 import type { Prepared } from "../pulumi/prepared.ts";
+import { renewPool } from "../pulumi/programVariables.ts";
 import { readStackState } from "../pulumi/state.ts";
+import { hasStackFile, loadProgramSpec } from "../reconcile/loadPlan.ts";
 import { findLossesOnPrimaries } from "../reconcile/losses.ts";
+import { askForArgument } from "../reconcile/programSpec.ts";
 import { ensureBaseImage } from "../toolchain/baseImage.ts";
 import { prepare } from "../toolchain/prepare.ts";
 import { createProgress } from "../util/progress.ts";
@@ -23,6 +26,11 @@ import { type UpOptions, up } from "./up/up.ts";
 /** Rebuilds the image with the newest packages, and rolls it out. If interrupted, the next `up` or `update` completes the work. */
 export async function update({ pool, ...consent }: Consent & { readonly pool?: boolean }): Promise<number> {
   const { stack } = consent;
+  const today = new Date().toISOString().slice(0, 10);
+  if (!hasStackFile(stack)) {
+    await loadProgramSpec(stack); // throws if there is no such cluster
+    throw askForArgument(stack, `updated: "${today}"`, `${pool ? `${renewPool}=1 ` : ""}pulumi up`);
+  }
   const prepared = await prepare({ pulumi: true, docker: "answers", stack });
   const plan = planCluster(await loadSpecFromFile(prepared.project, stack));
   const hasPool = plan.containers.some(({ staysConnected }) => staysConnected);
@@ -31,7 +39,6 @@ export async function update({ pool, ...consent }: Consent & { readonly pool?: b
   if (!(await confirmLosses(consent, "update", losses))) return 1;
   await ensureBaseImage(createProgress(), undefined, true);
   const file = join(prepared.project, stackConfigPath(stack));
-  const today = new Date().toISOString().slice(0, 10);
   replaceFile(file, editStackValue(stack, readFileSync(file, "utf8"), "updated", today));
   process.stderr.write(`${stackConfigPath(stack)}: set updated to ${today}\n`);
   if (hasPool && !pool) {

@@ -15,6 +15,7 @@ import { prepare } from "../toolchain/prepare.ts";
 import { commandLine } from "../util/commandLine.ts";
 import { projectDir } from "../util/project.ts";
 import { UserError } from "../util/userError.ts";
+import { findProgramSpec } from "./programSpec.ts";
 
 /** A cluster as last applied, read from the inputs of the post-deploy hook in Pulumi's state. */
 export interface AppliedCluster {
@@ -52,9 +53,10 @@ export const prepareApplied = (name: string, { quiet = false } = {}): Promise<Pr
 export async function appliedCluster(prepared: Prepared, stack: string): Promise<AppliedCluster> {
   const environment = await readHookEnvironment(prepared, stack);
   if (environment === undefined) {
-    throw new UserError(
-      `No \`up\` of stack ${stack} has completed yet: run \`${commandLine("up")} --stack ${stack}\`.`,
-    );
+    const command = listStacks(prepared.project).includes(stack)
+      ? `${commandLine("up")} --stack ${stack}`
+      : "pulumi up";
+    throw new UserError(`No \`up\` of stack ${stack} has completed yet: run \`${command}\`.`);
   }
   const spec = specFromEnvironment(environment);
   const plan = planCluster(spec);
@@ -90,7 +92,7 @@ async function readHookEnvironment(prepared: Prepared, name: string): Promise<Re
     const environment = hookEnvironment(JSON.parse(await exportState(prepared, stack)), resource);
     if (environment) return environment;
   }
-  readStackConfig(prepared.project, name); // throws an error that lists the stacks
+  if (!findProgramSpec(name)) readStackConfig(prepared.project, name); // throws an error that lists the stacks
   return undefined;
 }
 

@@ -2,6 +2,7 @@ import { Container } from "../docker/container.ts";
 import { engineAt } from "../docker/engine.ts";
 import { type ClusterRecord, readClusterRecord } from "../health/clusterRecord.ts";
 import type { ClusterPlan } from "../model/clusterPlan.ts";
+import type { ClusterSpec } from "../model/clusterSpec.ts";
 import { labels } from "../model/labels.ts";
 import { planCluster } from "../plan/planCluster.ts";
 import { loadSpecFromFile } from "../plan/stackFile/fromFile.ts";
@@ -9,14 +10,22 @@ import { listStacks, readStackConfig } from "../pulumi/stack.ts";
 import { prepare } from "../toolchain/prepare.ts";
 import { projectDir } from "../util/project.ts";
 import { UserError } from "../util/userError.ts";
+import { findProgramSpec } from "./programSpec.ts";
 
 /** Plans the cluster from its stack file. A cluster of a user's own program has none, so its plan comes from the cluster record. */
 export async function loadPlan(stack: string): Promise<ClusterPlan> {
-  if (listStacks(projectDir).includes(stack)) return planCluster(await loadSpecFromFile(projectDir, stack));
+  return planCluster(await (hasStackFile(stack) ? loadSpecFromFile(projectDir, stack) : loadProgramSpec(stack)));
+}
+
+/** False for a cluster that a user's own program declares. */
+export const hasStackFile = (name: string): boolean => listStacks(projectDir).includes(name);
+
+/** The spec of a program's cluster: as last applied or, if the cluster has no record, as last declared. */
+export async function loadProgramSpec(name: string): Promise<ClusterSpec> {
   await prepare({ docker: "answers", quiet: true });
-  const record = await findLocalRecord(stack);
-  if (record === undefined) readStackConfig(projectDir, stack); // throws an error that lists the stacks
-  return record!.plan;
+  const spec = (await findLocalRecord(name))?.spec ?? findProgramSpec(name);
+  if (spec === undefined) readStackConfig(projectDir, name); // throws an error that lists the stacks
+  return spec!;
 }
 
 /**
@@ -27,7 +36,7 @@ export async function loadRunningPlan(stack: string): Promise<ClusterPlan> {
   try {
     return await loadPlan(stack);
   } catch (error) {
-    if (!(error instanceof UserError) || !listStacks(projectDir).includes(stack)) throw error;
+    if (!(error instanceof UserError) || !hasStackFile(stack)) throw error;
     await prepare({ docker: "answers", quiet: true }).catch(() => Promise.reject(error));
     const record = await findLocalRecord(stack);
     if (record === undefined) throw error;

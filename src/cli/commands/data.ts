@@ -1,5 +1,5 @@
 import { Option } from "commander";
-import { requireCluster, requireStack } from "../requireStack.ts";
+import { requireCluster } from "../requireStack.ts";
 import { type Cli, jsonOption, yesOption } from "./builder.ts";
 
 /** Adds the commands that back up, restore and import data. */
@@ -42,7 +42,7 @@ export function addDataCommands({ stackVerb, done, onCluster }: Cli): void {
         return done(await restoreDatabase({ stack: await requireCluster(stack), ...options }));
       }
       const { restore } = await import("../../operations/restore/restore.ts");
-      done(await restore({ stack: await requireStack(stack), ...options }));
+      done(await restore({ stack: await requireCluster(stack), ...options }));
     });
   stackVerb(
     "import",

@@ -75,7 +75,7 @@ export function addMaintenanceCommands({ stackVerb, pulumiVerb, done, onStack, o
     .option("--certificates", "the cluster's key and certificate; clients are not affected")
     .option("--ca", "the certificate authority; clients may trust the old or the new one until --finish")
     .option("--finish", "with --ca: stop trusting the old CA")
-    .action(onStack(async () => (await import("../../operations/rotate.ts")).rotate));
+    .action(onCluster(async () => (await import("../../operations/rotate.ts")).rotate));
   stackVerb(
     "update",
     "Apply PostgreSQL's and Debian's security fixes: rebuilds the image, and replaces the nodes in a rolling update.",
@@ -83,7 +83,7 @@ export function addMaintenanceCommands({ stackVerb, pulumiVerb, done, onStack, o
   )
     .addOption(allowDataLossOption)
     .option("--pool", "update the pool as well: its clients have to reconnect")
-    .action(onStack(async () => (await import("../../operations/update.ts")).update));
+    .action(onCluster(async () => (await import("../../operations/update.ts")).update));
   stackVerb(
     "upgrade",
     "Upgrade to another major version of PostgreSQL: new nodes replicate from the current ones until the cutover.",

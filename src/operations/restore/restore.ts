@@ -14,6 +14,7 @@ import { refuseOtherProject } from "../../pulumi/ownership.ts";
 import type { Prepared } from "../../pulumi/prepared.ts";
 import { imageBuildOnly, preflightDrift } from "../../pulumi/programVariables.ts";
 import { runPulumi } from "../../pulumi/runPulumi.ts";
+import { hasStackFile } from "../../reconcile/loadPlan.ts";
 import { prepare } from "../../toolchain/prepare.ts";
 import { commandLine, shellQuote } from "../../util/commandLine.ts";
 import { say } from "../../util/progress.ts";
@@ -23,6 +24,7 @@ import { interruptibly } from "../../util/signals.ts";
 import { UserError } from "../../util/userError.ts";
 import { up } from "../up/up.ts";
 import { type Destination, nextStep, readPhase, type Step } from "./phase.ts";
+import { prepareProgramCluster, startProgramCluster } from "./programCluster.ts";
 import { parseRecoveryTarget, type RecoveryTarget, targetOptions } from "./recoveryTarget.ts";
 import { buildPasswordQuery } from "./restoredPasswords.ts";
 import { markRestored, retryAdvice, writeStackFile } from "./restoredStack.ts";
@@ -109,26 +111,13 @@ async function restoreVersion(options: RestoreOptions, target: RecoveryTarget | 
     );
   if (as === stack)
     throw new UserError("--as needs the name of a new stack. To replace the data of this stack, use --in-place.");
-  const current = await loadSpecFromFile(projectDir, stack);
-  const text = await stackFileToRestore(current, options);
-  const source = specFromText(stack, text);
-  if (!source.backups) throw new UserError(`Stack ${stack} has no backups: its \`backups\` are turned off.`);
   const goal = target ? `back to ${target.text}` : "to the latest archived state";
-  say(`${as ?? stack}: restoring ${goal}`);
-  if (!isMultiHost(source)) await prepare({ docker: "install", baseImage: true });
-  await refuseOtherProject(stack, { hosts: source.hosts });
-  if (as && (await nextStepOrRefuse({ source, as })) === "writeStackFile") await writeStackFile(source, text, as);
-  const spec = await loadSpecFromFile(projectDir, as ?? stack);
-  const plan = planCluster(spec);
-  const prepared = await prepare({ pulumi: true, stack: plan.stack });
-  await buildImage(prepared, plan);
-  const image = imageOf(spec).name;
-  const secrets = await readRepositorySecrets(prepared, source);
-  if (source.postgres === current.postgres) await archiveCurrentWal(planCluster(source));
+  const context = await (hasStackFile(stack) ? prepareStack(options, goal) : prepareProgram(options, goal));
+  const { plan, image } = context;
   const primaries = await readPrimaries(plan);
   const seedNodes = await chooseSeedNodes(plan, image, primaries);
   if (inPlace) await discardRestored(plan, image); // left by an attempt that was killed
-  const run = { options, target, source, secrets, plan, prepared, image, seedNodes };
+  const run = { ...context, options, target, seedNodes };
   let emptyStanzas: readonly string[] = [];
   const interruption = await interruptibly(async (interrupted) => {
     try {
@@ -147,11 +136,45 @@ async function restoreVersion(options: RestoreOptions, target: RecoveryTarget | 
   const refusal = inPlace ? await confirmAndSwap(run, primaries, goal) : 0;
   if (refusal) return refusal;
   // The operator chose this recovery target, so declared objects that the restored data lacks, such as all slots, are recreated.
-  const exitCode = await up({ stack: plan.stack, yes: true, recreateLost: true });
+  const exitCode = await (run.inProgram
+    ? startProgramCluster(run)
+    : up({ stack: plan.stack, yes: true, recreateLost: true }));
   // The backups in these stanzas belong to a server that no longer exists.
   if (exitCode === 0)
     for (const stanza of emptyStanzas) await containerOf(plan, "backup").run(["backup", "forget", stanza]);
-  return exitCode;
+  return exitCode ?? 0;
+}
+
+/** Prepares a restore from a stack file: writes the new stack's file for `--as`, and builds the image. */
+async function prepareStack(options: RestoreOptions, goal: string): Promise<RestoreContext> {
+  const { stack, as } = options;
+  const current = await loadSpecFromFile(projectDir, stack);
+  const text = await stackFileToRestore(current, options);
+  const source = specFromText(stack, text);
+  if (!source.backups) throw new UserError(`Stack ${stack} has no backups: its \`backups\` are turned off.`);
+  say(`${as ?? stack}: restoring ${goal}`);
+  if (!isMultiHost(source)) await prepare({ docker: "install", baseImage: true });
+  await refuseOtherProject(stack, { hosts: source.hosts });
+  if (as && (await nextStepOrRefuse({ source, as })) === "writeStackFile") await writeStackFile(source, text, as);
+  const spec = await loadSpecFromFile(projectDir, as ?? stack);
+  const plan = planCluster(spec);
+  const prepared = await prepare({ pulumi: true, stack: plan.stack });
+  await buildImage(prepared, plan);
+  const secrets = await readRepositorySecrets(prepared, source);
+  if (source.postgres === current.postgres) await archiveCurrentWal(planCluster(source));
+  return { source, secrets, plan, prepared, image: imageOf(spec).name };
+}
+
+async function prepareProgram({ stack, as, postgres }: RestoreOptions, goal: string): Promise<RestoreContext> {
+  const context = await prepareProgramCluster(stack);
+  if (as || postgres)
+    throw new UserError(
+      `--as and --postgres need a stack file, and a program declares ${stack}. Use --in-place or --database.`,
+    );
+  await nextStepOrRefuse(context);
+  say(`${stack}: restoring ${goal}`);
+  await archiveCurrentWal(context.plan);
+  return context;
 }
 
 /** Returns the step that phase.ts gives for the destination, or throws its refusal as a UserError. `volume`: that of `volumeJob`. */
@@ -267,6 +290,8 @@ async function confirmAndSwap(run: RestoreRun, primaries: Primaries, goal: strin
     await swapData(plan, image, seedNodes);
     return interrupted.reason as number | undefined;
   });
+  // A program's cluster is started even so: without a refresh, `pulumi up` would not notice the stopped containers.
+  if (run.inProgram) return 0;
   if (interruption)
     say(`The restored data is in place. To start the cluster: ${commandLine("up")} --stack ${plan.stack}`);
   return interruption ?? 0;
