@@ -19,6 +19,7 @@ import { importContestants } from "./import.ts";
 import { poolContestants } from "./pool.ts";
 import { type Benchmark, measureSeconds, type Run } from "./run.ts";
 import { subscriberContestants } from "./subscriber.ts";
+import { throughputContestants } from "./throughput.ts";
 import { copyContestants, pauseContestants, upgradeLatencyContestants } from "./upgrade.ts";
 
 /** Ours is compared with each of the two manual methods, so the faster one decides. */
@@ -171,6 +172,16 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
     })),
     contestants: upgradeLatencyContestants,
   },
+  throughput: {
+    title: "pgbench with 16 clients, two nodes in mode quorum: transactions per second",
+    unit: "",
+    targets: Object.entries({ reads: 0.65, writes: 0.8 }).flatMap(([what, throughProxy]) => [
+      { of: `direct, ${what}`, over: `tuned by hand, ${what}`, atLeast: 0.97 },
+      { of: `port, ${what}`, over: `direct, ${what}`, atLeast: throughProxy },
+      { of: `pool, ${what}`, over: `direct, ${what}`, atLeast: 0.6 },
+    ]),
+    contestants: throughputContestants,
+  },
   pool: {
     title: "a transaction of pgbench, 500 clients at once",
     unit: "ms",
@@ -288,9 +299,15 @@ async function runBenchmark(name: string, { title, unit, targets, contestants }:
     }
   }
   const results = Object.fromEntries(Object.entries(samples).map(([what, figures]) => [what, summarize(figures)]));
-  const verdicts = targets.map(({ of, over, atMost }) => {
+  const verdicts = targets.map(({ of, over, atMost, atLeast }) => {
     const value = results[of]!.median / (over === undefined ? 1 : results[over]!.median);
-    return { what: over === undefined ? of : `${of} / ${over}`, value, atMost, reached: value <= atMost };
+    return {
+      what: over === undefined ? of : `${of} / ${over}`,
+      value,
+      atMost,
+      atLeast,
+      reached: value <= (atMost ?? value) && value >= (atLeast ?? value),
+    };
   });
   return { name, title, unit, results, verdicts };
 }
@@ -298,11 +315,11 @@ async function runBenchmark(name: string, { title, unit, targets, contestants }:
 function render({ title, unit, results, verdicts }: Awaited<ReturnType<typeof runBenchmark>>): string {
   const rows = Object.entries(results).map(([what, { median, min, max }]) => {
     const range = `${min.toFixed(2)} to ${max.toFixed(2)}`;
-    return `  ${what.padEnd(28)}${`${median.toFixed(2)} ${unit}`.padEnd(14)}${range}`;
+    return `  ${what.padEnd(46)}${`${median.toFixed(2)} ${unit}`.padEnd(14)}${range}`;
   });
   const verdictLines = verdicts.map(
-    ({ what, value, atMost, reached }) =>
-      `  ${what}: ${value.toFixed(2)}, target at most ${atMost}: ${reached ? "reached" : "NOT REACHED"}`,
+    ({ what, value, atMost, atLeast, reached }) =>
+      `  ${what}: ${value.toFixed(2)}, target ${atLeast ? `at least ${atLeast}` : `at most ${atMost}`}: ${reached ? "reached" : "NOT REACHED"}`,
   );
   return [title, ...rows, ...verdictLines].join("\n");
 }

@@ -4,8 +4,13 @@ export type Run = () => Promise<Readonly<Record<string, number>>>;
 export interface Benchmark {
   readonly title: string;
   readonly unit: string;
-  /** Upper limits on the median `of` a measurement or, with `over`, on its ratio to another one's median. */
-  readonly targets: readonly { readonly of: string; readonly over?: string; readonly atMost: number }[];
+  /** Limits on the median `of` a measurement or, with `over`, on its ratio to another one's median. */
+  readonly targets: readonly {
+    readonly of: string;
+    readonly over?: string;
+    readonly atMost?: number;
+    readonly atLeast?: number;
+  }[];
   /** Does the untimed set-up. The contestants then alternate, so that background load affects all alike. */
   readonly contestants: (resources: AsyncDisposableStack) => Promise<readonly Run[]>;
 }
