@@ -4,10 +4,10 @@ import { createServer, type IncomingMessage, type ServerResponse } from "node:ht
 import type { AddressInfo } from "node:net";
 import { escapeHtml, type HistorySample, renderPage } from "../health/page.ts";
 import { readStatus } from "../health/status.ts";
-import { type TopSection, topSections } from "../health/topSections.ts";
+import { readTop } from "../health/top/readTop.ts";
+import { type TopSection, topSections } from "../health/top/sections.ts";
 import type { ClusterPlan } from "../model/clusterPlan.ts";
 import { fetchInContainer } from "../observe/metrics.ts";
-import { readTop } from "../observe/top/readTop.ts";
 import { Connections } from "../postgres/connections.ts";
 import { loadRunningPlan } from "../reconcile/loadPlan.ts";
 import { prepare } from "../toolchain/prepare.ts";

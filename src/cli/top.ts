@@ -1,5 +1,5 @@
-import { type TopSection, topSections } from "../health/topSections.ts";
-import { readTop } from "../observe/top/readTop.ts";
+import { readTop } from "../health/top/readTop.ts";
+import { type TopSection, topSections } from "../health/top/sections.ts";
 import { loadRunningPlan } from "../reconcile/loadPlan.ts";
 import { prepare } from "../toolchain/prepare.ts";
 import { textTable } from "../util/textTable.ts";

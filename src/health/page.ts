@@ -2,7 +2,7 @@ import type { Finding } from "../model/finding.ts";
 import { formatAgo, formatBytes } from "../util/units.ts";
 import { runbookPath } from "./runbook.ts";
 import type { MemberStatus, Status } from "./status.ts";
-import type { TopSection } from "./topSections.ts";
+import type { TopSection } from "./top/sections.ts";
 
 /** One sample of the metrics that a node keeps for an hour. `at` is in seconds since the epoch. */
 export interface HistorySample {

@@ -49,7 +49,7 @@ export const features: Readonly<Record<string, readonly string[]>> = {
   ],
   slots: src("features/cdc/**", "image/*/slot_*.py"),
   takeover: ["src/compat/**", "components/**"],
-  tuning: src("features/tuning/**", "observe/top/**", "health/{topSections,page}.ts", "cli/{top,open}.ts"),
+  tuning: src("features/tuning/**", "health/top/**", "health/page.ts", "cli/{top,open}.ts"),
   upgrade: src(
     "{features,operations}/upgrade/**",
     "replication/**",

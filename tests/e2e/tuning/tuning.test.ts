@@ -1,6 +1,6 @@
 import pg from "pg";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import type { Top } from "../../../src/observe/top/readTop.ts";
+import type { Top } from "../../../src/health/top/readTop.ts";
 import { loadInBrowser } from "../../support/browser.ts";
 import { freePorts, startCluster, type TestCluster } from "../../support/cluster.ts";
 import { query } from "../../support/query.ts";

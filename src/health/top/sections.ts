@@ -1,6 +1,6 @@
-import type { Top } from "../observe/top/readTop.ts";
-import { superuserPsql } from "../util/commandLine.ts";
-import { formatBytes, formatCount, formatMinute, formatSpan } from "../util/units.ts";
+import { superuserPsql } from "../../util/commandLine.ts";
+import { formatBytes, formatCount, formatMinute, formatSpan } from "../../util/units.ts";
+import type { Top } from "./readTop.ts";
 
 /** One table of `top`, as plain text, for the terminal and for the status page. */
 export interface TopSection {
