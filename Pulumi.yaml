@@ -50,6 +50,12 @@ config:
   resources:
     description: The resource limits of each node's container.
     default: {}
+  storage:
+    description: Where the nodes keep their data.
+    default: {}
+  tuning:
+    description: "`auto` derives PostgreSQL's memory, WAL, autovacuum, parallelism and planner parameters, and `shmSize`, from each node's `resources`. It also enables `pg_stat_statements` and the logging of slow statements. `parameters` take precedence. See docs/how-to/tuning.md. Default: `none`."
+    default: ""
   restart:
     description: "Docker's restart policy for all containers of the cluster. Default: `unless-stopped`."
     default: ""
@@ -90,8 +96,14 @@ config:
     description: "Logical replication slots for change data capture (CDC) clients such as Debezium. They are synchronized to the standbys, so they survive a failover. Deleting an entry does not drop its slot: use `remove`."
     default: []
   pooling:
-    description: Connection pooling with PgBouncer, in transaction mode, on a separate port. During a switchover or a restart, its clients wait instead of being disconnected. See docs/how-to/connection-pooling.md.
+    description: Connection pooling with PgBouncer, on a separate port. During a switchover or a restart, its clients wait instead of being disconnected. See docs/how-to/connection-pooling.md.
     default: {}
+  allow:
+    description: "The addresses from which clients may connect, on all client ports. The Docker hosts and the cluster's network are always allowed. See docs/how-to/network-access.md. Default: every address that reaches `publishAddress`; an empty list counts as not set."
+    default: ""
+  maxLag:
+    description: "A standby whose replay is further behind the primary than this is taken out of the read-only ports until it has caught up. Its open sessions are closed after another 10 s. Default: no limit."
+    default: ""
   backups:
     description: "Backups and WAL archiving with pgBackRest, for point-in-time recovery: repository, schedule and retention. See docs/how-to/backups.md."
     default: {}

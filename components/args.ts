@@ -19,10 +19,17 @@ export interface ClusterArgs {
       /** The number of CPU cores that a node's container may use. Allowed: a number of cores, 0.01 or more: 1.5. Default: no limit. */
       readonly cpus?: number;
     };
+    /** Overrides the cluster's `storage` on this node. */
+    readonly storage?: {
+      /** An existing folder on the Docker host, in which each node gets a subfolder for its data. It cannot be changed for an existing node. See docs/how-to/storage.md. Allowed: an absolute path on the Docker host: /mnt/nvme/pg. Default: Docker's own folder for volumes. */
+      readonly folder?: string;
+    };
     /** The host on which the node runs. Required if `hosts` is set. Allowed: the name of one of `hosts`. */
     readonly host?: string;
     /** The node's major version of PostgreSQL during a major upgrade. Nodes whose version differs from the cluster's replicate from the other nodes. The `upgrade` command sets this key. Allowed: 17, 18, 19. Default: the cluster's `postgres`. */
     readonly postgres?: 17 | 18 | 19;
+    /** The host port at which clients reach this node without the proxy. It adds the output `directConnectionString`, for drivers that find the primary themselves. See docs/how-to/network-access.md#connect-without-the-proxy. Allowed: a whole number from 1 to 65535. */
+    readonly directPort?: number;
     /** Mode logical only. The host port that routes to this node. Required on each subscriber. Allowed: a whole number from 1 to 65535. */
     readonly port?: number;
     /** Mode logical only. Makes this node a physical standby of the publisher, instead of a subscriber. Allowed: the publisher's name. */
@@ -69,6 +76,13 @@ export interface ClusterArgs {
     /** The number of CPU cores that a node's container may use. Allowed: a number of cores, 0.01 or more: 1.5. Default: no limit. */
     readonly cpus?: number;
   };
+  /** Where the nodes keep their data. */
+  readonly storage?: {
+    /** An existing folder on the Docker host, in which each node gets a subfolder for its data. It cannot be changed for an existing node. See docs/how-to/storage.md. Allowed: an absolute path on the Docker host: /mnt/nvme/pg. Default: Docker's own folder for volumes. */
+    readonly folder?: string;
+  };
+  /** `auto` derives PostgreSQL's memory, WAL, autovacuum, parallelism and planner parameters, and `shmSize`, from each node's `resources`. It also enables `pg_stat_statements` and the logging of slow statements. `parameters` take precedence. See docs/how-to/tuning.md. Allowed: none, auto. Default: `none`. */
+  readonly tuning?: "none" | "auto";
   /** Docker's restart policy for all containers of the cluster. Allowed: unless-stopped, always, on-failure, no. Default: `unless-stopped`. */
   readonly restart?: "unless-stopped" | "always" | "on-failure" | "no";
   /** Generation counters for rotating secrets. When a counter is incremented, the next `up` creates new secrets of that kind. The `rotate` command does both. */
@@ -154,13 +168,25 @@ export interface ClusterArgs {
     /** `true` drops the slot, and its unread changes are lost. Allowed: true, false. Default: `false`. */
     readonly remove?: boolean;
   }[];
-  /** Connection pooling with PgBouncer, in transaction mode, on a separate port. During a switchover or a restart, its clients wait instead of being disconnected. See docs/how-to/connection-pooling.md. */
+  /** Connection pooling with PgBouncer, on a separate port. During a switchover or a restart, its clients wait instead of being disconnected. See docs/how-to/connection-pooling.md. */
   readonly pooling?: {
     /** Port on the host at which clients connect to the pooler. Allowed: a whole number from 1 to 65535. */
     readonly port: number;
+    /** Port on the host for pooled connections to the standbys. Allowed: a whole number from 1 to 65535. */
+    readonly readOnlyPort?: number;
+    /** How long a client has a server connection: for one `transaction`, or for its whole `session`. Session mode supports `LISTEN`, advisory locks and `SET`, but a switchover disconnects its clients. Allowed: transaction, session. Default: `transaction`. */
+    readonly mode?: "transaction" | "session";
+    /** The roles that use session mode, whatever `mode` is. Allowed: a list of declared roles and database owners. */
+    readonly sessionRoles?: readonly string[];
+    /** `true` runs `DISCARD ALL` after every transaction, so that one client's `SET` never reaches another. It costs throughput. Allowed: true, false. Default: `false`. */
+    readonly resetSession?: boolean;
     /** Maximum number of connections to the primary per role and database. Further clients wait for a free connection. Allowed: a whole number from 1 to 10000. Default: `20`. */
     readonly size?: number;
   };
+  /** The addresses from which clients may connect, on all client ports. The Docker hosts and the cluster's network are always allowed. See docs/how-to/network-access.md. Allowed: a list of IPv4 addresses, and of networks without host bits: [203.0.113.7, 10.0.0.0/24]. Default: every address that reaches `publishAddress`; an empty list counts as not set. */
+  readonly allow?: readonly string[];
+  /** A standby whose replay is further behind the primary than this is taken out of the read-only ports until it has caught up. Its open sessions are closed after another 10 s. Allowed: 2s to 24h (units s, min, h): 30s. Default: no limit. */
+  readonly maxLag?: string;
   /** Backups and WAL archiving with pgBackRest, for point-in-time recovery: repository, schedule and retention. See docs/how-to/backups.md. */
   readonly backups?: {
     /** `false` turns off backups and WAL archiving, so that nothing can be restored. Allowed: true, false. Default: `true`. */

@@ -2,6 +2,7 @@
 config:
   postgres-cluster:mode: logical
   postgres-cluster:port: 5446 # routes to the publisher, as does the read-only port 5447
+  postgres-cluster:tuning: auto # derives PostgreSQL's settings from `resources`: 1GB for each node by default
   postgres-cluster:nodes:
     - name: pg-1
     - name: pg-2

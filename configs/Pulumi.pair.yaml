@@ -3,6 +3,7 @@
 config:
   postgres-cluster:mode: quorum
   postgres-cluster:port: 5444 # always routes to the primary; 5445 routes to the standby
+  postgres-cluster:tuning: auto # derives PostgreSQL's settings from `resources`: 1GB for each node by default
   postgres-cluster:nodes:
     - name: pg-1
     - name: pg-2

@@ -6,6 +6,7 @@ config:
     - { name: a, address: 10.0.0.11, docker: "ssh://root@10.0.0.11" }
     - { name: b, address: 10.0.0.12, docker: "ssh://root@10.0.0.12" }
     - { name: c, address: 10.0.0.13, docker: "ssh://root@10.0.0.13" }
+  postgres-cluster:tuning: auto # derives PostgreSQL's settings from `resources`: 1GB for each node by default
   postgres-cluster:nodes:
     - { name: pg-1, host: a }
     - { name: pg-2, host: b }

@@ -47,6 +47,9 @@ export const stackText = (postgres: number, port: number): string => `config:
     - name: pg-1
     - name: pg-2
     - name: pg-3
+  postgres-cluster:tuning: auto # derives PostgreSQL's settings from the resources
+  postgres-cluster:resources:
+    memory: 1GB # for each node
   postgres-cluster:parameters:
     max_connections: 200
 `;

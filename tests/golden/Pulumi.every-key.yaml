@@ -4,7 +4,10 @@ config:
   postgres-cluster:port: 6000
   postgres-cluster:readOnlyPort: 6100
   postgres-cluster:publishAddress: "::"
-  postgres-cluster:pooling: { port: 6200, size: 30 }
+  postgres-cluster:pooling: { port: 6200, size: 30, readOnlyPort: 6201, mode: transaction, sessionRoles: [order], resetSession: true }
+  postgres-cluster:tuning: auto
+  postgres-cluster:maxLag: 2min
+  postgres-cluster:storage: { folder: /mnt/fast disk/pg/ }
   postgres-cluster:database: shop_2
   postgres-cluster:nodes:
     - name: "no"

@@ -1,6 +1,7 @@
 import { once } from "node:events";
 import pg from "pg";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { connect as connectToNode } from "../../../src/postgres/connections.ts";
 import { freePorts, startCluster, type TestCluster } from "../../support/cluster.ts";
 import { query } from "../../support/query.ts";
 
@@ -70,18 +71,20 @@ test("a switchover does not wait for session mode, keeps other clients connected
 });
 
 test("`maxLag` takes a lagging standby out of both read-only ports, and `status` names it", async () => {
-  cluster.configure({ maxLag: "3s" });
+  cluster.configure({ maxLag: "3s", parameters: { max_standby_streaming_delay: -1 } });
   await cluster.up();
   const [lagging, current] = (await standbys()) as [string, string];
   const ports = [await url("--read-only"), await url("--pooled", "--read-only")];
-  await cluster.sql(lagging, "select pg_wal_replay_pause()");
-  await query(await url(), "insert into events values (1)");
+  const report = await connectToNode(cluster.container(lagging), "app");
+  onTestFinished(() => report.end());
+  await report.query("begin; table public.events");
+  await query(await url(), "alter table events add note text");
   for (const port of ports) await expect.poll(() => nodesBehind(port), eventually).toEqual([current]);
   expect(await cluster.try("status")).toMatchObject({
     exitCode: 1,
     stdout: expect.stringContaining(`${lagging}: is more than 3s behind`),
   });
-  await cluster.sql(lagging, "select pg_wal_replay_resume()");
+  await cluster.paste(/`(npm run psql .*)`/.exec((await cluster.run("top", "--node", lagging)).stdout)![1]!);
   await expect.poll(() => nodesBehind(ports[0]!), eventually).toEqual([lagging, current]);
   await expect.poll(() => cluster.try("status"), eventually).toMatchObject({ exitCode: 0 });
 });
@@ -119,5 +122,7 @@ test("`mode: session` applies to every role, and the pooler of the standbys can 
   const [one, other] = [await connect(address), await connect(address)];
   await one.query("select pg_advisory_lock(2)");
   expect((await other.query("select pg_try_advisory_lock(2) as got")).rows).toEqual([{ got: false }]);
+  // With `allow`, PgBouncer authenticates by an HBA file. Draining and metrics still need its console.
+  expect(await cluster.shell("pool", "reconnect")).toContain("is closed when");
   expect(await readPooler.inspect()).toBeUndefined();
 });

@@ -9,7 +9,7 @@ from unittest import mock
 
 from metrics import render
 
-with mock.patch.dict(sys.modules, psycopg2=mock.MagicMock()):  # which only the image has
+with mock.patch.dict(sys.modules, psycopg2=mock.MagicMock(), psutil=mock.MagicMock()):  # which only the image has
     import pool
 
 

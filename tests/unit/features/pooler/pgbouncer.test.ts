@@ -86,7 +86,6 @@ test("without `pooling`, the plan has no trace of the pooler", () => {
 test.each([
   [{ pooling: { size: 5 } }, /pooling.port\s+is missing/],
   [{ pooling: { port: 5440 } }, /pooling.port = 5440\s+is taken by `port`/],
-  [{ pooling: { port: 6000, readOnlyPort: 6001 } }, /is an unknown key/],
   [{ pooling, nodes: [{ name: "pool" }] }, /nodes\[0\]\.name = "pool"\s+is the name of another container/],
 ])("%j is refused", (config, fault) => {
   expect(() => declare(config)).toThrow(fault);
