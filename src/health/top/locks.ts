@@ -16,8 +16,14 @@ export interface QueuedSession {
 
 /** The sessions in lock queues: first those that only block others, then those that have waited longest. */
 export async function readLockQueues(client: Client): Promise<QueuedSession[]> {
-  const { rows } = await client.query(`with waiting as materialized (
-      select pid, waitstart, array(select distinct unnest(pg_blocking_pids(pid)) order by 1) as blockers from pg_locks where not granted)
+  // pg_blocking_pids() ignores the process that replays WAL on a standby. That process only waits for exclusive locks on tables.
+  const { rows } = await client.query(`with locks as materialized (table pg_locks), waiting as materialized (
+      select pid, waitstart, array(
+               select unnest(pg_blocking_pids(wanted.pid))
+               union select held.pid from locks held
+                where backend_type = 'startup' and held.granted and (held.database, held.relation) = (wanted.database, wanted.relation)
+               order by 1) as blockers
+        from locks wanted join pg_stat_activity using (pid) where not granted)
     select pid, datname as database, coalesce(usename, backend_type) as role, state, query, coalesce(blockers, '{}') as "blockedBy",
            date_part('epoch', clock_timestamp() - coalesce(waitstart, xact_start)) as seconds
       from pg_stat_activity left join waiting using (pid)
