@@ -44,7 +44,7 @@ test("`allow` closes every port to other addresses, without an error for allowed
   await using clients = await site.clientsOutside({ clients: 3, rate: 10 });
   cluster.configure({ allow: [operator] });
   await cluster.up();
-  expect(await clients.account()).toMatchObject({ ok: true, refused: 0, indeterminate: 0 });
+  expect(await clients.account()).toMatchObject({ ok: true, refused: 0, indeterminate: { absent: 0, present: 0 } });
   expect(await openTo(stranger)).toEqual([]);
   expect(await openTo(operator)).toEqual(["port", "readOnlyPort", "pool", "readPool"]);
 });

@@ -36,6 +36,7 @@ afterAll(async () => {
 
 async function query(connectionString: string, ...statements: readonly string[]) {
   const client = new pg.Client({ connectionString });
+  client.on("error", () => {}); // the query reports it
   await client.connect();
   try {
     let rows: unknown[] = [];

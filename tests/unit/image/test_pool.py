@@ -31,7 +31,7 @@ class OpenFiles(unittest.TestCase):
     def test_with_few_files_it_takes_fewer_clients(self) -> None:
         with tempfile.TemporaryDirectory() as folder:
             own = Path(folder) / "pgbouncer.ini"
-            self.assertEqual(pool.config_path(20_000, own), pool.CONFIG / "pgbouncer.ini")
+            self.assertEqual(pool.config_path(20_000, own), pool.CONFIG / "pool/pgbouncer.ini")
             self.assertEqual(pool.config_path(4096, own), own)
             self.assertRegex(own.read_text(), r"^%include .*/pool/pgbouncer.ini\nmax_client_conn = 2048\n$")
 
