@@ -3,7 +3,7 @@ import type { ClusterPlan } from "../src/model/clusterPlan.ts";
 import type { ClusterSpec } from "../src/model/clusterSpec.ts";
 import { type Fault, Faults } from "../src/model/keys/faults.ts";
 import { secretKeys } from "../src/plan/stackFile/keys.ts";
-import { validateSpec } from "../src/plan/stackFile/validate.ts";
+import { type RawStack, validateSpec } from "../src/plan/stackFile/validate.ts";
 import type { ProgramCluster } from "../src/pulumi/renamedStack.ts";
 import { UserError } from "../src/util/userError.ts";
 import type { ClusterArgs } from "./args.ts";
@@ -21,7 +21,7 @@ export interface Identity {
   /** Prefix of resource names. Empty for a stack file's cluster, whose resource names are API. */
   readonly prefix: string;
   /** Set if the user's own program declares the cluster. */
-  readonly inProgram?: ProgramCluster;
+  readonly inProgram?: ProgramCluster & { readonly args: RawStack };
 }
 
 export interface Declaration extends Identity {
@@ -48,8 +48,8 @@ export function readDeclaration(name: string, args: ClusterArgs | SpecArgs): Dec
   try {
     const source = `PostgresCluster "${name}"`;
     refuseUnresolvedArgs(args, secretKeys, source);
-    const spec = validateSpec({ stack, config, secure: Object.keys(secrets), source });
-    return { spec, prefix: `${name}-`, secrets, inProgram: { name, all } };
+    const raw = { stack, config, secure: Object.keys(secrets), source };
+    return { spec: validateSpec(raw), prefix: `${name}-`, secrets, inProgram: { name, all, args: raw } };
   } catch (error) {
     throw error instanceof UserError ? new pulumi.RunError(error.message) : error;
   }

@@ -18,7 +18,7 @@ import { describeRenamedCluster, refuseRenamedStack } from "../src/pulumi/rename
 import { refuseOtherEngine } from "../src/pulumi/sameEngine.ts";
 import type { StackState } from "../src/pulumi/state.ts";
 import { describeDrift, findRisks, preflight } from "../src/reconcile/preflight.ts";
-import { saveProgramSpec } from "../src/reconcile/programSpec.ts";
+import { saveProgramArguments } from "../src/reconcile/programSpec.ts";
 import { findPortConflict, restartContainersOrFail } from "../src/reconcile/restartContainers.ts";
 import {
   findForeignContainers,
@@ -65,7 +65,8 @@ async function checkCluster(declared: Declared, identity: Identity): Promise<Pre
   const { refusal, losses, changes, driftSummary } = result;
   await refuseOtherProject(plan.stack, { hosts: plan.hosts, resources: state?.resources });
   if (state) await refuseWrongState(state, declared, identity);
-  if (identity.inProgram && !isPreview) saveProgramSpec(spec);
+  // A refused edit is not saved. A refusal without `changes` is about lost data, and `restore` needs the arguments then.
+  if (identity.inProgram && !isPreview && !(refusal && changes)) saveProgramArguments(identity.inProgram.args);
   if (refusal) throw new UserError(`${plan.stack}: ${refusal}\nNothing was changed.`);
   if (losses.length > 0 && !isDataLossAllowed()) {
     const text = renderChanges({ list: losses });

@@ -1,30 +1,21 @@
-import { join } from "node:path";
 import { dataVolumes } from "../../cluster/nodes/volumes.ts";
 import { containerOf, findReachableEngines } from "../../docker/clusterContainers.ts";
 import { describeError } from "../../docker/describeError.ts";
 import { writeClusterRecord } from "../../health/clusterRecord.ts";
-import { stackConfigPath } from "../../model/clusterSpec.ts";
-import { otherVersionOf, versionOf } from "../../model/postgres/versions.ts";
-import { planCluster } from "../../plan/planCluster.ts";
-import { readStackFile } from "../../plan/stackFile/fromFile.ts";
+import { versionOf } from "../../model/postgres/versions.ts";
 import {
   specFromText,
   withoutOtherVersionNodes,
   withUpgradeNodes,
   withVersion,
 } from "../../plan/stackFile/versionEdits.ts";
-import type { Prepared } from "../../pulumi/prepared.ts";
-import { readStackState } from "../../pulumi/state.ts";
-import { readLastApplied } from "../../reconcile/appliedCluster.ts";
-import { prepare } from "../../toolchain/prepare.ts";
+import { prepareApplied } from "../../reconcile/appliedCluster.ts";
 import { commandLine } from "../../util/commandLine.ts";
 import { createProgress, formatDuration, say } from "../../util/progress.ts";
-import { projectDir } from "../../util/project.ts";
-import { replaceFile } from "../../util/replaceFile.ts";
 import { interruptibly } from "../../util/signals.ts";
 import { UserError } from "../../util/userError.ts";
-import { up } from "../up/up.ts";
 import { reconcileReplication, reopenOneSide } from "./cutover.ts";
+import { applyStackFile, readAppliedSpec, readStack, writeStack } from "./declaration.ts";
 import { forecast, renderForecast } from "./forecast.ts";
 import { type Action, declaredPhase, nextStep, type Phase, readPhase } from "./phase.ts";
 import { awaitSlotsOnStandbys, clearPatroniState, startReplication, verifyAndCutOver, withPairs } from "./steps.ts";
@@ -43,11 +34,11 @@ export interface UpgradeOptions {
  */
 export async function runUpgrade(action: Action, options: UpgradeOptions): Promise<number> {
   const { stack } = options;
-  const prepared = await prepare({ pulumi: true, docker: "answers", stack });
+  await prepareApplied(stack);
   const run = async (phase: Phase): Promise<number> => {
     switch (nextStep(phase, action)) {
       case "addNodes":
-        return (await addNodes(options, (action as { to: number }).to, prepared)) || replicate(stack);
+        return (await addNodes(options, (action as { to: number }).to)) || replicate(stack);
       case "replicate":
         return replicate(stack);
       case "cutOver":
@@ -75,19 +66,6 @@ export async function runUpgrade(action: Action, options: UpgradeOptions): Promi
 
 const upgradeCommand = (stack: string) => `${commandLine("upgrade")} --stack ${stack}`;
 
-const applyStackFile = (stack: string) => up({ stack, yes: true, rest: [] });
-
-/** Parses the stack file, or an edited `text` of it. `current` is the version that serves clients. */
-function readStack(stack: string, text = readStackFile(projectDir, stack)) {
-  const spec = specFromText(stack, text);
-  return { text, spec, plan: planCluster(spec), current: versionOf(spec), other: otherVersionOf(spec) };
-}
-
-function writeStack(stack: string, text: string, summary: string): void {
-  replaceFile(join(projectDir, stackConfigPath(stack)), text);
-  say(`${stackConfigPath(stack)}: ${summary}`);
-}
-
 const withAdvice = (cause: unknown, advice: string) => new UserError(`${describeError(cause)}\n${advice}`, { cause });
 
 function describeNextActions(stack: string): string {
@@ -100,10 +78,10 @@ function describeNextActions(stack: string): string {
 }
 
 /** Adds the second set of nodes to the stack file, unless the forecast finds an obstacle. Returns an exit code. */
-async function addNodes({ stack, rehearsal }: UpgradeOptions, version: number, prepared: Prepared): Promise<number> {
-  const applied = readLastApplied((await readStackState(prepared, stack)).resources);
+async function addNodes({ stack, rehearsal }: UpgradeOptions, version: number): Promise<number> {
+  const applied = await readAppliedSpec(stack);
   if (!applied) throw new UserError(`${stack} is not running. What to do: ${commandLine("up")} --stack ${stack}`);
-  const current = versionOf(applied.spec);
+  const current = versionOf(applied);
   if (version === current) throw new UserError(`${stack} already runs PostgreSQL ${version}. Nothing was changed.`);
   const written = readStack(stack);
   specFromText(stack, withVersion(stack, written.text, version)); // throws if that version lacks a declared parameter
