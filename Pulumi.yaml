@@ -104,6 +104,9 @@ config:
   maxLag:
     description: "A standby whose replay is further behind the primary than this is taken out of the read-only ports until it has caught up. Its open sessions are closed after another 10 s. Default: no limit."
     default: ""
+  serverCertificate:
+    description: A certificate of your own, such as one from Let's Encrypt, for the clients that connect by its name. A renewal needs no `up`. See docs/how-to/own-certificate.md.
+    default: {}
   backups:
     description: "Backups and WAL archiving with pgBackRest, for point-in-time recovery: repository, schedule and retention. See docs/how-to/backups.md."
     default: {}

@@ -187,6 +187,19 @@ export interface ClusterArgs {
   readonly allow?: readonly string[];
   /** A standby whose replay is further behind the primary than this is taken out of the read-only ports until it has caught up. Its open sessions are closed after another 10 s. Allowed: 2s to 24h (units s, min, h): 30s. Default: no limit. */
   readonly maxLag?: string;
+  /** A certificate of your own, such as one from Let's Encrypt, for the clients that connect by its name. A renewal needs no `up`. See docs/how-to/own-certificate.md. */
+  readonly serverCertificate?: {
+    /** The DNS name for which the servers present this certificate. Clients that use another name or an address get the cluster's certificate. Allowed: a full DNS name: db.example.com. */
+    readonly name: string;
+    /** The folder on every Docker host that has the files and, if they are links, their targets. Allowed: an absolute path on the Docker host: /etc/letsencrypt. */
+    readonly folder: string;
+    /** The certificate, followed by its intermediate certificates. Allowed: a path relative to `folder`: live/db.example.com/fullchain.pem. Default: `fullchain.pem`. */
+    readonly certificate?: string;
+    /** The private key, without a passphrase. Allowed: a path relative to `folder`: live/db.example.com/fullchain.pem. Default: `privkey.pem`. */
+    readonly key?: string;
+    /** The certificate of the private CA that clients trust. Allowed: a path relative to `folder`: live/db.example.com/fullchain.pem. Default: the public CAs. */
+    readonly ca?: string;
+  };
   /** Backups and WAL archiving with pgBackRest, for point-in-time recovery: repository, schedule and retention. See docs/how-to/backups.md. */
   readonly backups?: {
     /** `false` turns off backups and WAL archiving, so that nothing can be restored. Allowed: true, false. Default: `true`. */

@@ -78,13 +78,18 @@ export function containerArgs(inputs: CommonInputs, planned: ContainerPlan): doc
       ports: ports.map(({ address, key: _, ...port }) => ({ ...port, ip: address, protocol: "tcp" })),
     }),
     ...(cpuShares && { cpuShares }),
+    ...(planned.installs && {
+      user: "root",
+      capabilities: { drops: ["ALL"], adds: ["CAP_CHOWN", "CAP_DAC_OVERRIDE"] },
+    }),
     ...("resources" in planned && nodeArgs(planned as NodePlan)),
   };
 }
 
-function volumeMounts({ volumes }: CommonInputs, { name, role, keeps, folder }: ContainerPlan) {
+function volumeMounts({ volumes }: CommonInputs, { name, role, keeps, folder, installs }: ContainerPlan) {
   return [
-    { volumeName: volumes.config.name, containerPath: paths.config, readOnly: true },
+    { volumeName: volumes.config.name, containerPath: paths.config, readOnly: !installs },
+    ...(installs ? [{ hostPath: installs.host, containerPath: installs.path, readOnly: true }] : []),
     ...(role === "node" || role === "arbiter" ? [{ volumeName: volumes.alive.name, containerPath: paths.alive }] : []),
     ...(keeps ? [{ volumeName: volumes.own[name]!.name, containerPath: keeps.path }] : []),
     ...(folder ? [{ hostPath: folder.host, containerPath: folder.path }] : []),

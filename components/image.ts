@@ -5,6 +5,7 @@ import type Docker from "dockerode";
 import { buildImage, type ImageBuild, imageNamePrefix, imageOf } from "../src/docker/buildImage.ts";
 import { engineAt } from "../src/docker/engine.ts";
 import { findImageToKeep, imageId } from "../src/docker/images.ts";
+import { withSni } from "../src/model/buildArgs.ts";
 import type { ContainerPlan } from "../src/model/clusterPlan.ts";
 import type { ClusterSpec } from "../src/model/clusterSpec.ts";
 import { otherVersionOf, versionOf } from "../src/model/postgres/versions.ts";
@@ -70,7 +71,7 @@ function copyImage(cluster: ClusterContext, resource: string, image: ImageBuild,
 }
 
 export function chooseImage(spec: ClusterSpec, planned: ContainerPlan, host: Host, { main, otherVersion }: Images) {
-  if (planned.staysConnected) return keepCurrentImage(planned, host, main);
+  if (planned.staysConnected) return keepCurrentImage(spec, planned, host, main);
   const other = otherVersionOf(spec);
   if (other === undefined) return main;
   if (planned.startsServers) return planned.startsServers === other ? otherVersion! : main;
@@ -80,12 +81,13 @@ export function chooseImage(spec: ClusterSpec, planned: ContainerPlan, host: Hos
 }
 
 /** For the pooler: newer packages alone do not justify disconnecting its clients. */
-function keepCurrentImage({ container }: ContainerPlan, host: Host, newest: pulumi.Output<string>) {
+function keepCurrentImage(spec: ClusterSpec, { container }: ContainerPlan, host: Host, newest: pulumi.Output<string>) {
   if (process.env[renewPool]) return newest;
   // On an unreachable host, nothing can be replaced anyway.
   const onError = host.name ? () => undefined : abort;
   const current = host.dockerHost.apply((address) =>
     findImageToKeep(container, imageNamePrefix(), address).catch(onError),
   );
-  return current.apply((image) => pulumi.output(image ?? newest));
+  const suffices = (image: string) => !spec.serverCertificate || image.includes(withSni);
+  return current.apply((image) => pulumi.output(image && suffices(image) ? image : newest));
 }

@@ -5,6 +5,7 @@ import {
   containerConnectionString,
   directConnectionString,
   directEndpoints,
+  publicConnectionString,
 } from "../src/cluster/proxy/connectionString.ts";
 import { loginsOf } from "../src/model/clusterPlan.ts";
 import { stableNameOf } from "../src/model/clusterSpec.ts";
@@ -28,6 +29,8 @@ export interface Outputs {
   readonly pooledReadOnlyContainerConnectionString?: pulumi.Output<string>;
   /** Lists the nodes, for drivers that find the primary without the proxy. Undefined without `nodes[].directPort`. */
   readonly directConnectionString?: pulumi.Output<string>;
+  /** To the primary, for clients without the cluster's CA. Undefined without `serverCertificate`. */
+  readonly publicConnectionString?: pulumi.Output<string>;
   /** In mode logical: one for each subscriber, by name. */
   readonly subscriberConnectionStrings: pulumi.Output<Record<string, string>>;
   /** For a container in `network` that has `caCertificate` in /etc/postgres-cluster/ca.crt. */
@@ -74,6 +77,9 @@ export function buildOutputs(
     ...Object.fromEntries(featureOutputs),
     ...(directEndpoints(plan).length > 0 && {
       directConnectionString: secret(owner, (value) => directConnectionString(plan, value, caFile)),
+    }),
+    ...(plan.serverCertificate && {
+      publicConnectionString: secret(owner, (value) => publicConnectionString(plan, plan.port, value)),
     }),
     subscriberConnectionStrings: secretMap(subscribers),
     containerConnectionString: secret(owner, (value) => containerConnectionString(plan, value)),

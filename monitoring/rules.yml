@@ -295,6 +295,23 @@ groups:
           summary: "{{ $labels.cluster }}: the TLS certificate expires soon: {{ $value | humanizePercentage }} of its lifetime is left"
           description: "`up` renews it"
           runbook_url: '{{ or $externalLabels.postgres_cluster_docs "docs/" }}runbooks/alerts.md#postgrescertificateends'
+      - alert: PostgresServerCertificateExpires
+        expr: postgres_cluster_server_certificate_left_ratio < 0.1
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.cluster }}: the certificate for {{ $labels.name }} has {{ $value | humanizePercentage }} of its lifetime left"
+          description: renew the files in `serverCertificate.folder`; the cluster installs them by itself
+          runbook_url: '{{ or $externalLabels.postgres_cluster_docs "docs/" }}runbooks/alerts.md#postgresservercertificateexpires'
+      - alert: PostgresServerCertificateRejected
+        expr: postgres_cluster_server_certificate_rejected > 0
+        for: 60s
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.cluster }}: the files of `serverCertificate` are not installed: {{ $labels.reason }}"
+          description: correct the files; until then, clients get the last certificate that was installed
+          runbook_url: '{{ or $externalLabels.postgres_cluster_docs "docs/" }}runbooks/alerts.md#postgresservercertificaterejected'
       - alert: PostgresPackagesOld
         expr: postgres_cluster_packages_outdated_seconds > 2592000
         labels:

@@ -15,6 +15,8 @@ import type { FileEntry } from "../docker/container.ts";
 import { engineAt } from "../docker/engine.ts";
 import { JobContainer } from "../docker/job.ts";
 import { refuseEmptyDatabase } from "../features/backups/refuseEmptyDatabase.ts";
+import { installerConfig } from "../features/serverCertificate/feature.ts";
+import { refuseUnusableCertificate } from "../features/serverCertificate/preflight.ts";
 import type { ContainerPlan, NodePlan } from "../model/clusterPlan.ts";
 import type { HostSpec } from "../model/clusterSpec.ts";
 import { paths } from "../model/paths.ts";
@@ -61,11 +63,13 @@ export async function provideFiles(): Promise<void> {
   const links = files.filter((file) => "link" in file);
   const { present, changed, unread } = await compareFiles(job, texts);
   if (changed.some(({ path }) => path.startsWith("tls/"))) await refuseRejectedCertificate(job, stack);
+  const certificate = changed.find(({ path }) => path === installerConfig);
+  if (certificate)
+    await refuseUnusableCertificate(JSON.parse(certificate.text), { stack, image: requireEnv("IMAGE"), host: HOST });
+  const wanted = [...files.map(({ path }) => path), ...containers.flatMap(({ installs }) => installs?.file ?? [])];
   const removedNodes = await findRemovedNodes(stack, present, allNodes);
   // A removed node keeps its files: it runs until Pulumi deletes its container, at the end of `up`.
-  const stale = present.filter(
-    (path) => files.every((file) => file.path !== path) && !removedNodes.includes(path.split("/")[0]!),
-  );
+  const stale = present.filter((path) => !wanted.includes(path) && !removedNodes.includes(path.split("/")[0]!));
   for (const node of removedNodes) await prepareNodeRemoval(stack, node, allNodes);
   await tryParameters(stack, nodes, new Set(changed.map(({ path }) => path)));
   if (stale.length > 0) await job.run(["rm", "-f", ...stale.map((path) => `${paths.config}/${path}`)]);

@@ -3,6 +3,7 @@ import {
   connectionString,
   containerConnectionString,
   directConnectionString,
+  publicConnectionString,
 } from "../cluster/proxy/connectionString.ts";
 import { chooseLogin, type LoginOptions } from "../cluster/proxy/login.ts";
 import { stackConfigPath } from "../model/clusterSpec.ts";
@@ -16,6 +17,8 @@ export interface UrlOptions extends LoginOptions {
   readonly pooled?: boolean;
   /** To the nodes themselves, without the proxy. */
   readonly direct?: boolean;
+  /** By the name of `serverCertificate`. */
+  readonly public?: boolean;
   readonly readOnly?: boolean;
   /** For a container in the cluster's network, instead of a client on this machine. */
   readonly container?: boolean;
@@ -29,12 +32,13 @@ export async function url(options: UrlOptions): Promise<number> {
   const plan = { ...applied.plan, owner, database };
   const { port, inside } = endpointOf(applied, options);
   const caFile = caFileOf(options.stack, prepared.project);
-  const text = options.direct
-    ? directConnectionString(plan, password, caFile, options)
-    : options.container
-      ? containerConnectionString(plan, password, inside)
-      : connectionString(plan, port, password, caFile);
-  process.stdout.write(`${text}\n`);
+  const render = () => {
+    if (options.direct) return directConnectionString(plan, password, caFile, options);
+    if (options.public) return publicConnectionString(plan, port, password);
+    if (options.container) return containerConnectionString(plan, password, inside);
+    return connectionString(plan, port, password, caFile);
+  };
+  process.stdout.write(`${render()}\n`);
   return 0;
 }
 

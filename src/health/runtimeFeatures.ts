@@ -8,6 +8,7 @@ import { directPorts } from "../features/directPorts/runtime.ts";
 import { logical } from "../features/logical/runtime.ts";
 import { maxLag } from "../features/maxLag/runtime.ts";
 import { pooling } from "../features/pooler/runtime.ts";
+import { serverCertificate } from "../features/serverCertificate/runtime.ts";
 import { tuning } from "../features/tuning/runtime.ts";
 import { upgrade } from "../features/upgrade/runtime.ts";
 
@@ -18,6 +19,7 @@ export const runtimeFeatures: readonly RuntimeFeature[] = [
   allowList,
   directPorts,
   maxLag,
+  serverCertificate,
   tuning,
   databases,
   invalidIndexes,

@@ -60,6 +60,19 @@ RUN if [ -n "$EXTENSIONS" ]; then \
       rm -rf /var/lib/apt/lists/* /var/cache/apt/*; \
     fi
 
+# Set for a stack with `serverCertificate`. Other stacks neither download a compiler nor load the library.
+ARG SNI
+COPY --chmod=644 server_certificate/sni.c /usr/local/src/
+RUN if [ -n "$SNI" ]; then \
+      apt-get update \
+      && apt-get install -y --no-install-recommends --mark-auto gcc libc6-dev libssl-dev \
+      && gcc -O2 -Wall -Werror -D_FORTIFY_SOURCE=2 -fstack-protector-strong -shared -fPIC \
+        -o /usr/local/lib/sni.so /usr/local/src/sni.c -lssl -lcrypto \
+      && apt-get autopurge -y -o APT::AutoRemove::SuggestsImportant=false -o APT::AutoRemove::RecommendsImportant=false \
+      && rm -rf /var/lib/apt/lists/* /var/cache/apt/*; \
+    fi
+ENV SNI_LIBRARY=${SNI:+/usr/local/lib/sni.so}
+
 # A data directory for temporary servers: copying it is ten times faster than initdb.
 USER postgres
 RUN initdb --no-sync --no-instructions --auth=peer -D /usr/local/share/trial

@@ -2,7 +2,10 @@ import type { ClusterSpec } from "./clusterSpec.ts";
 import { bundledExtensions, defaultVersion, versionOf } from "./postgres/versions.ts";
 
 /** The parts of a spec that determine the cluster's image. */
-export type ImageSpec = Partial<Pick<ClusterSpec, "updated" | "databases" | "postgres">>;
+export type ImageSpec = Partial<Pick<ClusterSpec, "updated" | "databases" | "postgres" | "serverCertificate">>;
+
+/** Part of the name of an image whose servers can present a `serverCertificate`. */
+export const withSni = "with_SNI";
 
 /**
  * The Docker build arguments of the cluster's image: the PostgreSQL version, the date of the last package update, and
@@ -19,6 +22,7 @@ export function buildArgsOf(spec: ImageSpec) {
     ...(version !== defaultVersion && { POSTGRES_VERSION: String(version) }),
     ...(updated && { UPDATED: updated }),
     ...(packages.length > 0 && { EXTENSIONS: packages.join(" ") }),
+    ...(spec.serverCertificate && { SNI: withSni }),
   };
 }
 

@@ -64,6 +64,11 @@ export interface ContainerPlan {
     readonly path: string;
     readonly parts: readonly string[];
   };
+  /**
+   * Set on a container that runs as root, to read the Docker host's folder `host`, mounted at `path`, and to write `file` in
+   * the config volume.
+   */
+  readonly installs?: { readonly host: string; readonly path: string; readonly file: string };
   /** The signals that make the container reload its config, each with the path prefixes that it applies to. */
   readonly reload?: Readonly<Record<string, readonly string[]>>;
   /** Set if a package update alone must not replace the container, because its clients would be disconnected. */

@@ -327,6 +327,21 @@ const warnings: Rules = {
     says: "the TLS certificate expires soon: {value} of its lifetime is left",
     remedy: "`up` renews it",
   },
+  PostgresServerCertificateExpires: {
+    check: "certificate",
+    metric: "server_certificate_left_ratio",
+    below: limits.certificate,
+    says: "the certificate for {name} has {value} of its lifetime left",
+    remedy: "renew the files in `serverCertificate.folder`; the cluster installs them by itself",
+  },
+  PostgresServerCertificateRejected: {
+    check: "certificate",
+    metric: "server_certificate_rejected",
+    above: 0,
+    lasts: minuteSeconds,
+    says: "the files of `serverCertificate` are not installed: {reason}",
+    remedy: "correct the files; until then, clients get the last certificate that was installed",
+  },
   PostgresPackagesOld: {
     check: "packages",
     metric: "packages_outdated_seconds",

@@ -8,6 +8,7 @@ import { maxLag } from "../features/maxLag/feature.ts";
 import { monitoring } from "../features/monitoring/feature.ts";
 import { notify } from "../features/notify/feature.ts";
 import { pooling } from "../features/pooler/feature.ts";
+import { serverCertificate } from "../features/serverCertificate/feature.ts";
 import type { Feature } from "../model/feature.ts";
 
 /** All optional features, in the order in which they are read and planned. */
@@ -19,6 +20,7 @@ export const features: readonly Feature[] = [
   allowList,
   directPorts,
   maxLag,
+  serverCertificate,
   backups,
   monitoring,
   notify,

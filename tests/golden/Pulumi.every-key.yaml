@@ -50,6 +50,12 @@ config:
   postgres-cluster:certificates:
     days: 30
     caDays: 365
+  postgres-cluster:serverCertificate:
+    name: public.example.com
+    folder: /etc/letsencrypt
+    certificate: live/db/fullchain.pem
+    key: live/db/privkey.pem
+    ca: root.pem
   postgres-cluster:baseBackup:
     maxRate: 20MB
   postgres-cluster:subnet: 10.80.0.0/24

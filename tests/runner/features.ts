@@ -45,7 +45,7 @@ export const features: Readonly<Record<string, readonly string[]>> = {
   security: [
     "components/credentials.ts",
     "tools/offline-pulumi/plugins/tls.ts",
-    ...src("cluster/pki/**", "operations/rotate.ts"),
+    ...src("cluster/pki/**", "features/serverCertificate/**", "image/server_certificate/**", "operations/rotate.ts"),
   ],
   slots: src("features/cdc/**", "image/*/slot_*.py"),
   takeover: ["src/compat/**", "components/**"],

@@ -42,6 +42,12 @@ export function addMonitoringCommands({ stackVerb, done, onCluster }: Cli): void
   )
     .addOption(new Option("--pooled", "through the pool (`pooling` in the stack file)").conflicts("direct"))
     .option("--direct", "to the nodes, without the proxy (`nodes[].directPort` in the stack file)")
+    .addOption(
+      new Option("--public", "for clients without the cluster's CA (`serverCertificate` in the stack file)").conflicts([
+        "direct",
+        "container",
+      ]),
+    )
     .option("--read-only", "to any healthy standby")
     .option("--container", "for a container in the cluster's Docker network")
     .addOption(databaseOption)

@@ -83,3 +83,13 @@ export function directConnectionString(
   const uri = formatUri(plan, addresses, password, container ? paths.clientCa : caFile);
   return `${uri}&${skipDeadHosts}&target_session_attrs=${readOnly ? "prefer-standby" : "primary"}`;
 }
+
+/** The connection URI for clients that verify `serverCertificate` with the CAs of their system. */
+export function publicConnectionString(plan: ClusterPlan, port: number, password: string): string {
+  if (!plan.serverCertificate)
+    throw new UserError(
+      `Stack ${plan.stack} has no certificate of your own. Add \`serverCertificate\` to ${stackConfigPath(plan.stack)}, and run \`up\`.`,
+    );
+  const uri = formatUri(plan, [{ host: plan.serverCertificate.name, port }], password, "system");
+  return isMultiHost(plan) ? `${uri}&${skipDeadHosts}` : uri;
+}

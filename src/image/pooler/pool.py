@@ -67,7 +67,8 @@ def render_metrics() -> str:
 def main(name: str = "pool") -> None:
     write_access_rules()
     proxy = subprocess.Popen(["haproxy", "-W", "-f", f"{CONFIG}/{name}/haproxy.cfg"])
-    pool = subprocess.Popen(["pgbouncer", config_path(raise_file_limit(MAX_FILES), Path("/tmp/pgbouncer.ini"), name)])
+    config = config_path(raise_file_limit(MAX_FILES), Path("/tmp/pgbouncer.ini"), name)
+    pool = subprocess.Popen(["pgbouncer", config], env={**os.environ, "LD_PRELOAD": os.environ["SNI_LIBRARY"]})
     threading.Thread(target=serve_metrics, args=(PORT, render_metrics), daemon=True).start()
     threading.Thread(target=watch_session_defaults, daemon=True).start()
 

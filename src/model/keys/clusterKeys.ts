@@ -1,11 +1,10 @@
 import { isIP } from "node:net";
-import { posix } from "node:path";
 import * as v from "valibot";
 import { commandName } from "../../util/commandLine.ts";
 import { containerRestarts, dataDurabilities, modes } from "../clusterSpec.ts";
 import { defaultVersion, versions } from "../postgres/versions.ts";
 import type { Key, Keys } from "./key.ts";
-import { choice, databaseSchema, port, size, wholeNumber } from "./schemas.ts";
+import { choice, databaseSchema, dnsNameSchema, hostFolder, port, size, wholeNumber } from "./schemas.ts";
 
 const addressSchema = v.pipe(
   v.string("is not text"),
@@ -89,13 +88,7 @@ const resources = {
 const storage = {
   folder: {
     text: "An existing folder on the Docker host, in which each node gets a subfolder for its data. It cannot be changed for an existing node. See [Storage](../how-to/storage.md).",
-    schema: v.pipe(
-      v.string("is not text"),
-      v.regex(/^\/\P{Cc}*$/u, "is not an absolute path"),
-      v.transform((folder) => posix.resolve(folder)),
-      v.notValue("/", "is the root folder"),
-      v.description("an absolute path on the Docker host: /mnt/nvme/pg"),
-    ),
+    schema: hostFolder("/mnt/nvme/pg"),
     otherwise: "Docker's own folder for volumes",
   },
 } satisfies Keys;
@@ -181,14 +174,7 @@ export const clusterKeys = {
   },
   dnsName: {
     text: "The DNS name that clients on other machines connect to. It is added to the cluster's certificate; you create the DNS record yourself. With `hosts`, the name must resolve to the addresses of all hosts, and is used in the connection strings.",
-    schema: v.pipe(
-      v.string("is not text"),
-      v.regex(
-        /^(?=.{1,253}$)(?:[a-zA-Z0-9](?:[a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?\.)+[a-zA-Z][a-zA-Z0-9-]*$/,
-        "is not a DNS name",
-      ),
-      v.description("a full DNS name: db.example.com"),
-    ),
+    schema: dnsNameSchema,
   },
   port: {
     text: "The host port for reads and writes. It always routes to the current primary; in mode logical, to the publisher.",

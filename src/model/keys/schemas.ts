@@ -1,3 +1,4 @@
+import { posix } from "node:path";
 import * as v from "valibot";
 import { parseNumber } from "./parameters.ts";
 
@@ -55,3 +56,21 @@ export const databaseSchema = v.pipe(
   v.notValues(reservedNames, "is used by PostgreSQL or by the cluster itself"),
   v.description(`lower-case letters, digits and _, not beginning with a digit, up to ${maxNameLength} characters`),
 );
+
+export const dnsNameSchema = v.pipe(
+  v.string("is not text"),
+  v.regex(
+    /^(?=.{1,253}$)(?:[a-zA-Z0-9](?:[a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?\.)+[a-zA-Z][a-zA-Z0-9-]*$/,
+    "is not a DNS name",
+  ),
+  v.description("a full DNS name: db.example.com"),
+);
+
+export const hostFolder = (example: string) =>
+  v.pipe(
+    v.string("is not text"),
+    v.regex(/^\/\P{Cc}*$/u, "is not an absolute path"),
+    v.transform((folder) => posix.resolve(folder)),
+    v.notValue("/", "is the root folder"),
+    v.description(`an absolute path on the Docker host: ${example}`),
+  );

@@ -12,7 +12,7 @@ const layers = [
   // Runs inside Patroni's process.
   ["patroni_patches"],
   // The programs, by the container that they run in.
-  ["node", "arbiter", "backup", "proxy", "notify", "jobs"],
+  ["node", "arbiter", "backup", "proxy", "notify", "jobs", "server_certificate"],
   // Has an HAProxy too.
   ["pooler"],
 ];
