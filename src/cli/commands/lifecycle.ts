@@ -48,7 +48,7 @@ export function addDeployCommands({ program, verb, pulumiVerb, done }: Cli): voi
     .action(async (options) => done(await (await import("../comment.ts")).comment(options)));
 }
 
-export function addMaintenanceCommands({ stackVerb, pulumiVerb, done, onStack, onCluster }: Cli): void {
+export function addMaintenanceCommands({ stackVerb, pulumiVerb, done, onCluster }: Cli): void {
   stackVerb(
     "switchover",
     "Make another node the primary. Writes pause for less than a second. Refuses if data would be lost, and lists it.",
@@ -96,7 +96,7 @@ export function addMaintenanceCommands({ stackVerb, pulumiVerb, done, onStack, o
     .option("--abandon", "before --finish: remove the nodes with the new version")
     .option("--no-rehearsal", "with --to: skip the rehearsal on the newest backup, for example after a preview")
     .option("--allow-data-loss", "with --finish or --back: accept that a disconnected CDC client misses unread changes")
-    .action(onStack(async () => (await import("../upgrade.ts")).upgrade));
+    .action(onCluster(async () => (await import("../upgrade.ts")).upgrade));
   stackVerb(
     "sync-sequences",
     "Set the subscribers' sequences, which PostgreSQL does not replicate, to the publisher's (mode logical).",

@@ -32,7 +32,7 @@ async function startExample(): Promise<Application> {
   const [tarball, port] = [await pack(folder.path), await freePorts()];
   folder.edit("package.json", [`../../${basename(tarball)}`, tarball]);
   const forWiki = `databases: [{ name: "wiki" }], pooling: { port: ${await freePorts()}, sessionRoles: ["wiki"] }`;
-  folder.edit("index.ts", ["5470", `${await freePorts()}, ${forWiki}`], ["8470", `${port}`]);
+  folder.edit("index.ts", ["8470", `${port}`], ["port: 5470", `port: ${await freePorts()}, ${forWiki}`]);
   const [, commands] = /```sh\n(.*?)```/s.exec(readFileSync(join(folder.path, "README.md"), "utf8"))!;
   const password = (await folder.shell(commands!.replace("demo", folder.name))).trim().split("\n").at(-1);
   const url = `http://127.0.0.1:${port}/v1/categories`;
@@ -75,9 +75,12 @@ async function startMediaWiki(): Promise<Application> {
 
 beforeAll(async () => {
   applications = [await startExample(), await startMediaWiki()];
-  for (const each of applications) await expect.poll(() => each.list(), { timeout: 60_000 }).toHaveLength(1);
 });
 afterAll(() => resources.disposeAsync());
+
+test("both applications have migrated their databases, and serve their initial content", async () => {
+  for (const each of applications) await expect.poll(() => each.list(), { timeout: 60_000 }).toHaveLength(1);
+});
 
 let count = 0;
 

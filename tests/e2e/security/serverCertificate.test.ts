@@ -47,11 +47,6 @@ async function expectSerial(serial: number): Promise<void> {
       .toBe(`serial=${serial}`);
 }
 
-const serverCertificateFaults = async () => {
-  const { findings } = await cluster.verify();
-  return findings.flatMap(({ ok, check, detail }) => (!ok && check === "certificate" ? detail : []));
-};
-
 beforeAll(async () => {
   const pool = await freePorts();
   cluster = await startCluster("async", {
@@ -140,7 +135,7 @@ test.each([
   [27, "has no certificate in PEM format", { edit: "truncate -s 200 fullchain.pem" }],
 ])("renewal %i is reported, and not installed: %s", async (serial, problem, how) => {
   await renew(serial, how);
-  expect(await serverCertificateFaults()).toEqual([expect.stringContaining(problem)]);
+  expect(await cluster.try("status")).toMatchObject({ exitCode: 1, stdout: expect.stringContaining(problem) });
   await expectSerial(11);
 });
 
