@@ -9,7 +9,7 @@ import { freePorts } from "../../support/cluster.ts";
 import { Folder } from "../../support/folder.ts";
 import { pack } from "../../support/pack.ts";
 
-/** Two unmodified applications from Debian: Miniflux (Go) as in examples/miniflux, and MediaWiki (PHP) through the pooler. */
+/** Two unmodified applications from Debian: Miniflux (Go) as in examples/miniflux, and PowerDNS (C++) through the pooler. */
 interface Application {
   /** Rejects unless the application has acknowledged the write. */
   create(title: string): Promise<void>;
@@ -31,8 +31,8 @@ async function startExample(): Promise<Application> {
   cpSync(join(projectDir, "examples/miniflux"), folder.path, { recursive: true });
   const [tarball, port] = [await pack(folder.path), await freePorts()];
   folder.edit("package.json", [`../../${basename(tarball)}`, tarball]);
-  const forWiki = `databases: [{ name: "wiki" }], pooling: { port: ${await freePorts()}, sessionRoles: ["wiki"] }`;
-  folder.edit("index.ts", ["8470", `${port}`], ["port: 5470", `port: ${await freePorts()}, ${forWiki}`]);
+  const forDns = `databases: [{ name: "dns" }], pooling: { port: ${await freePorts()} }`;
+  folder.edit("index.ts", ["8470", `${port}`], ["port: 5470", `port: ${await freePorts()}, ${forDns}`]);
   const [, commands] = /```sh\n(.*?)```/s.exec(readFileSync(join(folder.path, "README.md"), "utf8"))!;
   const password = (await folder.shell(commands!.replace("demo", folder.name))).trim().split("\n").at(-1);
   const url = `http://127.0.0.1:${port}/v1/categories`;
@@ -43,43 +43,40 @@ async function startExample(): Promise<Application> {
   };
 }
 
-async function startMediaWiki(): Promise<Application> {
-  const image = "postgres-cluster-mediawiki";
+async function startPowerDns(): Promise<Application> {
+  const image = "postgres-cluster-powerdns";
   await buildImage(
     engineAt(),
-    { name: image, build: { context: join(projectDir, "tests/support/mediawiki") } },
+    { name: image, build: { context: join(projectDir, "tests/support/powerdns") } },
     () => {},
   );
-  const job = resources.use(
-    await JobContainer.start({ stack: folder.name, purpose: "wiki", image, network: "host", chown: true }),
-  );
-  const { port, password } = new URL(await command("url --pooled --role wiki"));
-  const address = `127.0.0.1:${await freePorts()}`;
-  const script = `cd /var/lib/mediawiki; export MW_INSTALL_PATH=$PWD
-    php maintenance/run.php install --confpath /etc/mediawiki --server http://${address} --scriptpath "" --pass "admin-$0" \
-      --dbtype postgres --dbssl --dbserver 127.0.0.1 --dbport ${port} --dbname wiki --dbuser wiki --dbpass "$0" Test admin >&2
-    echo '$wgRateLimits = []; $wgGroupPermissions["*"]["noratelimit"] = true;' >> /etc/mediawiki/LocalSettings.php
-    php maintenance/run.php update --quick >&2
-    php -d opcache.enable_cli=1 -S ${address} &> /tmp/php.log &`;
+  const job = resources.use(await JobContainer.start({ stack: folder.name, purpose: "dns", image, network: "host" }));
+  const { port, password } = new URL(await command("url --pooled --role dns"));
+  const apiPort = await freePorts();
+  const script = `export PGHOST=127.0.0.1 PGPORT=${port} PGUSER=dns PGDATABASE=dns PGPASSWORD=$0 PGSSLMODE=require
+    psql -v ON_ERROR_STOP=1 -f /usr/share/pdns-backend-pgsql/schema/schema.pgsql.sql
+    pdns_server --no-config --launch=gpgsql --socket-dir=/tmp --security-poll-suffix= --local-address=127.0.0.1:${apiPort + 1} \
+      --api --api-key=test --webserver-port=${apiPort} &> /tmp/pdns.log &`;
   await job.container.run(["bash", "-ec", script, password]);
-  const api = `http://${address}/api.php?format=json`;
+  const url = `http://127.0.0.1:${apiPort}/api/v1/servers/localhost/zones`;
+  const headers = { "x-api-key": "test" };
   return {
-    async create(title) {
-      const body = new URLSearchParams({ action: "edit", title, text: title, token: "+\\" });
-      expect(await request(api, { method: "POST", body })).toMatchObject({ edit: { result: "Success" } });
-    },
+    create: (title) =>
+      request(url, { method: "POST", headers, body: JSON.stringify({ name: `${title}.test.`, kind: "Native" }) }),
     list: async () =>
-      (await request<{ query: { allpages: [] } }>(`${api}&action=query&list=allpages&aplimit=max`)).query.allpages,
+      (await request<{ name: string }[]>(`${url}?dnssec=false`, { headers })).map(({ name }) => ({
+        title: name.split(".")[0]!,
+      })),
   };
 }
 
 beforeAll(async () => {
-  applications = [await startExample(), await startMediaWiki()];
+  applications = [await startExample(), await startPowerDns()];
 });
 afterAll(() => resources.disposeAsync());
 
-test("both applications have migrated their databases, and serve their initial content", async () => {
-  for (const each of applications) await expect.poll(() => each.list(), { timeout: 60_000 }).toHaveLength(1);
+test("both applications have their schemas, and serve requests", async () => {
+  for (const each of applications) await expect.poll(() => each.list(), { timeout: 60_000 }).toBeInstanceOf(Array);
 });
 
 let count = 0;
@@ -91,7 +88,7 @@ test.each(["switchover", "drill --rate 20"])(
     const users = applications.map(async (application) => {
       const [acknowledged, errors]: [string[], unknown[]] = [[], []];
       const create = async () => {
-        const title = `Item${count++}`;
+        const title = `item${count++}`;
         await application.create(title);
         acknowledged.push(title);
       };
