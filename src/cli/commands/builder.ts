@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { requireCluster, requireStack } from "../requireStack.ts";
+import { requireCluster } from "../requireStack.ts";
 
 export type Cli = ReturnType<typeof createCli>;
 
@@ -24,15 +24,13 @@ export function createCli(program: Command, done: (exitCode: number) => void) {
       .allowExcessArguments()
       .addHelpText("after", `Further options go to Pulumi: see pulumi ${name} --help.`);
   /** Builds an action that imports a command, checks `--stack`, and runs the command with the parsed options. */
-  const lazyAction =
-    (checkStack: typeof requireStack) =>
+  const onCluster =
     <Options extends { readonly stack: string }>(load: () => Promise<(options: Options) => Promise<number>>) =>
     async (options: Options) => {
       const run = await load();
-      done(await run({ ...options, stack: await checkStack(options.stack) }));
+      done(await run({ ...options, stack: await requireCluster(options.stack) }));
     };
-  const [onStack, onCluster] = [lazyAction(requireStack), lazyAction(requireCluster)];
-  return { program, done, verb, stackVerb, pulumiVerb, onStack, onCluster };
+  return { program, done, verb, stackVerb, pulumiVerb, onCluster };
 }
 
 export const pulumiExitCodes = "130 cancelled by Ctrl-C; otherwise Pulumi's own.";
