@@ -16,7 +16,7 @@ import { allowDataLoss, imageBuildOnly, isDataLossAllowed, preflightDrift } from
 import { exportStackState, removeUntrackedObjects } from "../src/pulumi/recover.ts";
 import { describeRenamedCluster, refuseRenamedStack } from "../src/pulumi/renamedStack.ts";
 import { refuseOtherEngine } from "../src/pulumi/sameEngine.ts";
-import type { StackState } from "../src/pulumi/state.ts";
+import { changesHostsKey, type StackState } from "../src/pulumi/state.ts";
 import { describeDrift, findRisks, preflight } from "../src/reconcile/preflight.ts";
 import { saveProgramArguments } from "../src/reconcile/programSpec.ts";
 import { findPortConflict, restartContainersOrFail } from "../src/reconcile/restartContainers.ts";
@@ -26,6 +26,7 @@ import {
   refuseUnknownCluster,
   withForeign,
 } from "../src/reconcile/stateMismatch.ts";
+import { commandLine } from "../src/util/commandLine.ts";
 import { UserError } from "../src/util/userError.ts";
 import type { Identity } from "./declaration.ts";
 import { abort, isInline } from "./runtime.ts";
@@ -64,6 +65,12 @@ async function checkCluster(declared: Declared, identity: Identity): Promise<Pre
   ]);
   const { refusal, losses, changes, driftSummary } = result;
   await refuseOtherProject(plan.stack, { hosts: plan.hosts, resources: state?.resources });
+  if (state && !isPreview && changesHostsKey(state.resources, spec, identity.prefix)) {
+    const remedy = identity.inProgram
+      ? "Destroy the cluster first. That keeps its data volumes, but not its passwords and its CA."
+      : `Use: ${commandLine("up")} --stack ${plan.stack}`;
+    throw new UserError(`Adding or removing \`hosts\` takes two runs of Pulumi. Nothing was changed. ${remedy}`);
+  }
   if (state) await refuseWrongState(state, declared, identity);
   // A refused edit is not saved. A refusal without `changes` is about lost data, and `restore` needs the arguments then.
   if (identity.inProgram && !isPreview && !(refusal && changes)) saveProgramArguments(identity.inProgram.args);

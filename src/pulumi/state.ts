@@ -1,3 +1,5 @@
+import { isMultiHost } from "../model/addresses.ts";
+import type { ClusterSpec } from "../model/clusterSpec.ts";
 import { shellQuote } from "../util/commandLine.ts";
 import { readJsonFile } from "../util/jsonFile.ts";
 import { stackStateFile } from "./backend.ts";
@@ -79,4 +81,14 @@ export async function readStackState(prepared: Prepared, stack: string): Promise
   const file = stackStateFile(prepared.backend, stack);
   if (file?.endsWith(".json")) return stateOf(readStateFile(file));
   return parseStackState(await capturePulumi(prepared, ["stack", "export", "--stack", stack]));
+}
+
+/** Whether the state has a cluster without `hosts` while the spec has them, or the reverse. `prefix`: of the resources' names. */
+export function changesHostsKey(
+  resources: readonly RecordedResource[],
+  spec: Pick<ClusterSpec, "hosts">,
+  prefix = "",
+): boolean {
+  const network = `PostgresCluster$docker:index/network:Network::${prefix}network`;
+  return resources.some(({ urn }) => (isMultiHost(spec) ? urn.endsWith(network) : urn.includes(`${network}-`)));
 }

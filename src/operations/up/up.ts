@@ -26,7 +26,7 @@ import { recoverInterrupted, removeUntrackedObjects } from "../../pulumi/recover
 import { refuseRenamedStack } from "../../pulumi/renamedStack.ts";
 import { runPulumi } from "../../pulumi/runPulumi.ts";
 import { diagnoseSecretsFailure } from "../../pulumi/stack.ts";
-import { type RecordedResource, readStackState } from "../../pulumi/state.ts";
+import { changesHostsKey, type RecordedResource, readStackState } from "../../pulumi/state.ts";
 import { excludeHostArgs, findUnreachableProviders, removeHostsFromState } from "../../pulumi/unreachableHosts.ts";
 import {
   type AppliedCluster,
@@ -45,6 +45,7 @@ import { projectDir } from "../../util/project.ts";
 import { confirm, isInteractive } from "../../util/prompt.ts";
 import { UserError } from "../../util/userError.ts";
 import { switchover } from "../switchover.ts";
+import { refuseMovedNodes, removeContainers } from "./changeHosts.ts";
 import { type Consent, confirmLosses, confirmTakeOver } from "./confirm.ts";
 import { hashInputs, isUnchanged, saveInputHash } from "./unchanged.ts";
 
@@ -68,6 +69,8 @@ export async function up(options: UpOptions): Promise<number> {
   const applied = readLastApplied(run.resources);
   const lost = isTakeOver ? undefined : await checkLostVolumes(applied?.plan, run.plan);
   if (lost) throw new UserError(lost);
+
+  if (!isTakeOver && changesHostsKey(run.resources, run.plan)) return changeHosts(run, applied, options);
 
   const unchanged = await restartAndCheckUnchanged(run);
   if (unchanged) return finishWithoutPulumi(run, unchanged);
@@ -123,6 +126,15 @@ async function takeOverOldCluster(run: Run): Promise<boolean> {
   await takeOver(run.prepared, run.plan, run.variables);
   run.resources = (await readStackState(run.prepared, run.stack)).resources;
   return true;
+}
+
+/** Adds or removes the key `hosts`, with downtime. `applied` is undefined if an earlier attempt was interrupted. */
+async function changeHosts(run: Run, applied: Declared | undefined, options: UpOptions): Promise<number> {
+  if (applied && (await runPreflight(run, applied)) === undefined) return 1;
+  if (applied) await refuseMovedNodes(applied.plan, run.plan);
+  if (!run.confirmed && isInteractive() && !(await confirm("All containers are replaced at once. Continue?"))) return 1;
+  const { resources } = await readStackState(run.prepared, run.stack);
+  return (await removeContainers(run.prepared, run, applied?.plan, resources)) || up({ ...options, yes: true });
 }
 
 /** Drops unreachable hosts from the state if they are no longer declared. Returns Pulumi's arguments to skip the declared ones. */

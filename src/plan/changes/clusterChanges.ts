@@ -69,7 +69,7 @@ function hostChanges({ hosts: old, ...was }: ClusterSpec, { hosts, ...is }: Clus
       "network",
       difference("hosts", namesIn(old), namesIn(hosts)),
       [],
-      "nodes that move to another machine are cloned again",
+      "clients need the new connection string",
     );
   }
   const names = [...new Set([...old, ...hosts].map(({ name }) => name))];

@@ -1,0 +1,70 @@
+import { imageOf } from "../../docker/buildImage.ts";
+import { containerOf, withoutUnreachableNodes } from "../../docker/clusterContainers.ts";
+import { distributeImage } from "../../docker/distributeImage.ts";
+import { engineAt } from "../../docker/engine.ts";
+import { checkHosts } from "../../docker/supportedEngine.ts";
+import type { Declared } from "../../model/change.ts";
+import type { ClusterPlan } from "../../model/clusterPlan.ts";
+import { Patroni } from "../../postgres/patroni.ts";
+import type { Prepared } from "../../pulumi/prepared.ts";
+import { runPulumi } from "../../pulumi/runPulumi.ts";
+import type { RecordedResource } from "../../pulumi/state.ts";
+import { say } from "../../util/progress.ts";
+import { UserError } from "../../util/userError.ts";
+
+// With and without `hosts`, the same Docker objects belong to different resources. Pulumi would create the new ones before it
+// deletes the old ones, whose names and ports they need.
+
+/** Throws a UserError unless every remaining node, and every primary, stays on the Docker Engine that has its data. */
+export async function refuseMovedNodes(applied: ClusterPlan, plan: ClusterPlan): Promise<void> {
+  const isKept = (node: string) => plan.nodes.some(({ name }) => name === node);
+  for (const scope of applied.scopes) {
+    const primary = await new Patroni(applied, scope).primary();
+    for (const node of scope.nodes.filter((each) => isKept(each) || each === (primary ?? each))) {
+      const idIn = async (each: ClusterPlan) => (await containerOf(each, node).inspect())?.Id;
+      if (isKept(node) && (await idIn(plan)) === (await idIn(applied))) continue;
+      throw new UserError(
+        `While the key \`hosts\` is added or removed, ${node} must stay on its Docker Engine. A later edit can move or remove it.\nNothing was changed.`,
+      );
+    }
+  }
+}
+
+/** Destroys the containers and networks, but neither the data nor the credentials. Returns Pulumi's exit code. */
+export async function removeContainers(
+  prepared: Prepared,
+  { spec }: Declared,
+  applied: ClusterPlan | undefined,
+  resources: readonly RecordedResource[],
+): Promise<number> {
+  // What may fail or take long comes before the downtime.
+  await checkHosts(spec.hosts);
+  const addresses = spec.hosts.flatMap(({ docker = [] }) => docker);
+  for (const { docker } of spec.hosts) await distributeImage(engineAt(docker), imageOf(spec), addresses, say);
+  if (applied) await stopNodes(await withoutUnreachableNodes(applied));
+  const isTarget = ({ urn }: RecordedResource) =>
+    /docker:index\/(network:Network::|volume:Volume::(config|alive)(-|$))/.test(urn);
+  const targets = resources.filter(isTarget).flatMap(({ urn }) => ["--target", urn]);
+  return runPulumi(prepared, [
+    "destroy",
+    "--stack",
+    spec.stack,
+    "--yes",
+    "--skip-preview",
+    "--target-dependents",
+    "--refresh=false",
+    ...targets,
+  ]);
+}
+
+/** Primaries last, so that no failover happens. Pulumi would stop etcd at the same time, and Patroni would wait for it. */
+async function stopNodes(plan: ClusterPlan): Promise<void> {
+  say("Stopping the cluster. If this is interrupted, run `up` again.");
+  const primaries = await Promise.all(plan.scopes.map((scope) => new Patroni(plan, scope).primary()));
+  for (const isPrimary of [false, true]) {
+    const containers = plan.nodes
+      .filter(({ name }) => primaries.includes(name) === isPrimary)
+      .map(({ name }) => containerOf(plan, name));
+    await Promise.all(containers.map(async (each) => (await each.inspect())?.State.Running && each.handle.stop()));
+  }
+}
