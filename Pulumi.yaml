@@ -21,7 +21,7 @@ config:
     description: The PostgreSQL instances, each in its own container. Mode async needs at least one; modes quorum and logical need at least two. Required.
     default: []
   hosts:
-    description: "The Docker hosts of a multi-host cluster: three or more. Not every host needs a node. See docs/how-to/multiple-hosts.md. Default: a single host, the current Docker Engine."
+    description: "The Docker hosts of a multi-host cluster: three or more, or just one in a `site`. Not every host needs a node. See docs/how-to/multiple-hosts.md. Default: a single host, the current Docker Engine."
     default: []
   internalPorts:
     description: "The first of 20 consecutive ports that `hosts` use for traffic among themselves. Stacks that share hosts need separate ranges. Default: `7400`."
@@ -103,6 +103,9 @@ config:
     default: ""
   maxLag:
     description: "A standby whose replay is further behind the primary than this is taken out of the read-only ports until it has caught up. Its open sessions are closed after another 10 s. Default: no limit."
+    default: ""
+  siteFencingSeconds:
+    description: "With two sites: the primary site stops writes when it has not reached the other site for this long, and `failover` waits as long. See docs/how-to/disaster-recovery.md#a-site-that-is-cut-off. Default: no fencing: a broken link never stops writes."
     default: ""
   serverCertificate:
     description: A certificate of your own, such as one from Let's Encrypt, for the clients that connect by its name. A renewal needs no `up`. See docs/how-to/own-certificate.md.

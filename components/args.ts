@@ -37,7 +37,7 @@ export interface ClusterArgs {
     /** Mode logical only. The node that this one replaces in a major upgrade. `publisher`, `subscribers`, outputs and backups keep using that name. The `upgrade` command sets this key. Allowed: the name of a current or previous node. */
     readonly succeeds?: string;
   }[];
-  /** The Docker hosts of a multi-host cluster: three or more. Not every host needs a node. See docs/how-to/multiple-hosts.md. Default: a single host, the current Docker Engine. */
+  /** The Docker hosts of a multi-host cluster: three or more, or just one in a `site`. Not every host needs a node. See docs/how-to/multiple-hosts.md. Default: a single host, the current Docker Engine. */
   readonly hosts?: readonly {
     /** The name by which other keys, such as `nodes[].host`, refer to this host. Allowed: lower-case letters, digits and hyphens, up to 20 characters. */
     readonly name: string;
@@ -45,6 +45,8 @@ export interface ClusterArgs {
     readonly address: string;
     /** The address of the host's Docker Engine. Allowed: an ssh://, tcp:// or unix:// URL, as in DOCKER_HOST: ssh://root@10.0.0.11. */
     readonly docker: string;
+    /** The host's site, such as a data centre. Of two sites, one replicates asynchronously from the other. See docs/how-to/disaster-recovery.md. Allowed: lower-case letters, digits and hyphens, up to 20 characters. Default: all hosts are one site. */
+    readonly site?: string;
   }[];
   /** The first of 20 consecutive ports that `hosts` use for traffic among themselves. Stacks that share hosts need separate ranges. Allowed: a whole number from 1024 to 65515. Default: `7400`. */
   readonly internalPorts?: number;
@@ -187,6 +189,8 @@ export interface ClusterArgs {
   readonly allow?: readonly string[];
   /** A standby whose replay is further behind the primary than this is taken out of the read-only ports until it has caught up. Its open sessions are closed after another 10 s. Allowed: 2s to 24h (units s, min, h): 30s. Default: no limit. */
   readonly maxLag?: string;
+  /** With two sites: the primary site stops writes when it has not reached the other site for this long, and `failover` waits as long. See docs/how-to/disaster-recovery.md#a-site-that-is-cut-off. Allowed: a whole number from 15 to 3600. Default: no fencing: a broken link never stops writes. */
+  readonly siteFencingSeconds?: number;
   /** A certificate of your own, such as one from Let's Encrypt, for the clients that connect by its name. A renewal needs no `up`. See docs/how-to/own-certificate.md. */
   readonly serverCertificate?: {
     /** The DNS name for which the servers present this certificate. Clients that use another name or an address get the cluster's certificate. Allowed: a full DNS name: db.example.com. */

@@ -112,6 +112,14 @@ groups:
           summary: "{{ $labels.cluster }}: PostgreSQL is not running on {{ $labels.instance }}"
           description: "for details and a remedy: npm run status -- --stack {{ $labels.cluster }}"
           runbook_url: '{{ or $externalLabels.postgres_cluster_docs "docs/" }}runbooks/alerts.md#postgresserverdown'
+      - alert: PostgresSiteDisconnected
+        expr: postgres_cluster_primary_site_silent_seconds > 30
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.cluster }}: {{ $labels.instance }} on the standby site has not heard from the primary site for {{ $value | humanizeDuration }}"
+          description: "for details and a remedy: npm run status -- --stack {{ $labels.cluster }}"
+          runbook_url: '{{ or $externalLabels.postgres_cluster_docs "docs/" }}runbooks/alerts.md#postgressitedisconnected'
       - alert: PostgresStandbyMissing
         expr: postgres_cluster_standbys_missing > 0
         for: 60s

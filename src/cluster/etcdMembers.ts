@@ -3,6 +3,7 @@ import { ignoreNotRunning } from "../docker/container.ts";
 import { hostAndPort, isMultiHost, serviceAddress } from "../model/addresses.ts";
 import { type ClusterPlan, containersWithRole } from "../model/clusterPlan.ts";
 import { paths } from "../model/paths.ts";
+import { siteOf } from "../model/sites.ts";
 import type { Repair } from "./runtimeFeature.ts";
 
 export const etcdctl = ["etcdctl", `--cacert=${paths.ca}`, `--cert=${paths.certificate}`, `--key=${paths.certificate}`];
@@ -16,7 +17,15 @@ const respondsScript = `curl -s -o /dev/null --max-time 3 --cacert ${paths.ca} -
  */
 export async function removeStaleEtcdMembers(plan: ClusterPlan, repair: Repair): Promise<void> {
   if (!isMultiHost(plan)) return;
-  const arbiters = containersWithRole(plan, "arbiter");
+  const sites = Map.groupBy(containersWithRole(plan, "arbiter"), (each) => siteOf(plan, each));
+  for (const arbiters of sites.values()) await removeStaleOnSite(plan, arbiters, repair);
+}
+
+async function removeStaleOnSite(
+  plan: ClusterPlan,
+  arbiters: ClusterPlan["containers"],
+  repair: Repair,
+): Promise<void> {
   const declared = arbiters.map((each) => `https://${hostAndPort(serviceAddress(plan.hosts, each, "peers"))}`);
   for (const { name } of arbiters) {
     const container = containerOf(plan, name);

@@ -9,6 +9,7 @@ import { logical } from "../features/logical/runtime.ts";
 import { maxLag } from "../features/maxLag/runtime.ts";
 import { pooling } from "../features/pooler/runtime.ts";
 import { serverCertificate } from "../features/serverCertificate/runtime.ts";
+import { sites } from "../features/sites/runtime.ts";
 import { tuning } from "../features/tuning/runtime.ts";
 import { upgrade } from "../features/upgrade/runtime.ts";
 
@@ -19,6 +20,7 @@ export const runtimeFeatures: readonly RuntimeFeature[] = [
   allowList,
   directPorts,
   maxLag,
+  sites,
   serverCertificate,
   tuning,
   databases,

@@ -86,9 +86,11 @@ export async function readStatus(
     const { host } = containerPlanOf(plan, name);
     return { ...memberStatus(evidence, name), ...(host && { host }) };
   });
-  const backups = findings.flatMap(({ check, ok, node, detail }) => {
+  const backups = findings.flatMap(({ check, ok, node, detail, remedy }) => {
     const prefix = plan.scopes.length > 1 && node ? `${node}: ` : "";
-    return ok && ["backup", "archive", "packages", "upgrade"].includes(check) ? [`${check}: ${prefix}${detail}`] : [];
+    return ok && (["backup", "archive", "packages", "upgrade"].includes(check) || (check === "site" && !remedy))
+      ? [`${check}: ${prefix}${detail}`]
+      : [];
   });
   return { stack: plan.stack, mode: plan.mode, health, down, faults, members, backups };
 }

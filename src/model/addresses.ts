@@ -23,8 +23,9 @@ export const findHost = (hosts: readonly HostSpec[], host: string | undefined): 
 export const nameOnHost = (baseName: string, { name }: Pick<HostSpec, "name">): string =>
   name ? `${baseName}-${name}` : baseName;
 
-/** Whether the cluster spans several hosts. Its containers then reach each other only through published ports. */
-export const isMultiHost = ({ hosts }: { readonly hosts: readonly HostSpec[] }): boolean => hosts.length > 1;
+/** Whether the cluster declares `hosts`. Its containers then reach each other only through published ports. */
+export const isMultiHost = ({ hosts }: { readonly hosts: readonly HostSpec[] }): boolean =>
+  hosts.length > 1 || hosts[0]?.site !== undefined;
 
 /** The address at which a client on the Docker host reaches a published port: a wildcard address becomes loopback. */
 export function clientHost(publishAddress: string): string {

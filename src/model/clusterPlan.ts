@@ -199,4 +199,6 @@ export interface Listener {
   readonly external: number;
   readonly role: "primary" | "standby";
   readonly nodes: readonly string[];
+  /** By node: the hosts of the other site, whose proxies use that node only if their own site has none with the role. */
+  readonly remoteHosts?: Readonly<Record<string, readonly string[]>>;
 }

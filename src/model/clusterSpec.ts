@@ -63,6 +63,8 @@ export interface HostSpec {
   readonly address: string;
   /** The address of the host's Docker Engine, as in DOCKER_HOST. Undefined for the current Engine. */
   readonly docker?: string;
+  /** Set on all hosts or on none. */
+  readonly site?: string;
 }
 
 export interface NodeSpec {

@@ -1,6 +1,7 @@
 import { parse } from "yaml";
 import type { ClusterPlan } from "./clusterPlan.ts";
 import type { ClusterSpec } from "./clusterSpec.ts";
+import { hasTwoSites } from "./sites.ts";
 
 /**
  * The PostgreSQL parameters that the plan sets on a node. In rising precedence: the scope's dynamic configuration, the
@@ -25,7 +26,11 @@ export function toleratedNodeLosses({ mode, synchronous }: ClusterSpec): number 
 }
 
 /** Describes which failures an acknowledged commit survives. */
-export function describeDurability({ mode, nodes, synchronous }: ClusterSpec): string {
+export const describeDurability = (spec: ClusterSpec): string =>
+  describeNodeLoss(spec) +
+  (hasTwoSites(spec) ? "; losing the primary site loses the commits that the other site has not received" : "");
+
+function describeNodeLoss({ mode, nodes, synchronous }: ClusterSpec): string {
   if (mode === "logical") return "commits are stored on the publisher; subscribers have only the published data";
   if (nodes.length === 1) return "commits are stored on one node only";
   if (!synchronous) return "losing the primary may lose its last commits";

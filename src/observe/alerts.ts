@@ -171,6 +171,12 @@ const warnings: Rules = {
     lasts: minuteSeconds,
     says: "PostgreSQL is not running on {instance}",
   },
+  PostgresSiteDisconnected: {
+    check: "site",
+    metric: "primary_site_silent_seconds",
+    above: 30,
+    says: "{instance} on the standby site has not heard from the primary site for {value}",
+  },
   PostgresStandbyMissing: {
     check: "replication",
     expression: `${prefix}standbys_missing`,

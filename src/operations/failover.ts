@@ -1,11 +1,14 @@
 import { describePendingPromotion } from "../cluster/nodes/promotion.ts";
+import { failOverSite } from "../features/sites/failover.ts";
+import { readSiteReports } from "../features/sites/reports.ts";
+import { hasTwoSites } from "../model/sites.ts";
 import { readServerState } from "../observe/server.ts";
 import { Connections } from "../postgres/connections.ts";
 import type { Patroni } from "../postgres/patroni.ts";
 import { commandLine } from "../util/commandLine.ts";
 import { formatBytes } from "../util/units.ts";
 import { UserError } from "../util/userError.ts";
-import { findScope } from "./switchover.ts";
+import { findScope, loadPlanWithNode } from "./switchover.ts";
 
 export interface FailoverOptions {
   readonly stack: string;
@@ -18,10 +21,19 @@ export interface FailoverOptions {
  * each standby has, and promotes one only with `allowDataLoss`.
  */
 export async function failover({ stack, to, allowDataLoss }: FailoverOptions): Promise<number> {
-  const patroni = await findScope(stack, to);
+  const plan = await loadPlanWithNode(stack, to);
+  const promoted = hasTwoSites(plan) && (await failOverSite(plan, to, allowDataLoss ?? false));
+  if (promoted) {
+    process.stdout.write(`${promoted} is now the primary. When the other site returns, it becomes the standby site.\n`);
+    return 0;
+  }
+  const patroni = await findScope(plan, to);
   const leader = await patroni.leader();
   if (leader) throw new UserError(await describeLeader(patroni, leader.name, stack));
-  const positions = await readWalPositions(patroni);
+  const standbySite = hasTwoSites(plan)
+    ? (await readSiteReports(plan)).flatMap((each) => (each.is_standby ? each.node : []))
+    : [];
+  const positions = (await readWalPositions(patroni)).filter(({ name }) => !standbySite.includes(name));
   const best = positions.find(({ name }) => to === undefined || name === to);
   const upCommand = `${commandLine("up")} --stack ${stack}`;
   if (best === undefined) {

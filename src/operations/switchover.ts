@@ -1,7 +1,9 @@
 import { refuseLossySwitchover, switchOver } from "../cluster/nodes/switchover.ts";
 import { awaitSlotsForSwitchover } from "../cluster/nodes/syncedSlots.ts";
 import { describeContainerFailure } from "../docker/logErrors.ts";
-import { isClientScope } from "../model/clusterPlan.ts";
+import { awaitPendingSwitchover, switchSites } from "../features/sites/switchover.ts";
+import { type ClusterPlan, isClientScope } from "../model/clusterPlan.ts";
+import { hasTwoSites } from "../model/sites.ts";
 import { Connections } from "../postgres/connections.ts";
 import { type Member, Patroni } from "../postgres/patroni.ts";
 import { loadPlan } from "../reconcile/loadPlan.ts";
@@ -22,7 +24,9 @@ export interface SwitchoverOptions {
 
 /** Performs a planned change of the primary through Patroni, and waits until all standbys replicate from the new one. */
 export async function switchover({ stack, to, allowDataLoss, wait }: SwitchoverOptions): Promise<number> {
-  const patroni = await findScope(stack, to);
+  const plan = await loadPlanWithNode(stack, to);
+  if (hasTwoSites(plan)) await awaitPendingSwitchover(plan);
+  const patroni = await findScope(plan, to);
   await using connections = new Connections();
   const members = (await patroni.members()) ?? [];
   const primary = members.find(({ role }) => role === "leader");
@@ -34,19 +38,30 @@ export async function switchover({ stack, to, allowDataLoss, wait }: SwitchoverO
   if (primary.name === to) return succeed(`${to} is already the primary.`);
   const container = patroni.container(primary.name);
   if (!allowDataLoss) await refuseLossySwitchover(container, `${stack}${to ? ` --to ${to}` : ""}`);
-  const candidates = to ? [to] : members.filter(({ state }) => state === "streaming").map(({ name }) => name);
+  const site = patroni.sites().find(({ scope }) => scope.nodes.includes(primary.name))!;
+  const candidates = to
+    ? [to]
+    : members
+        .filter(({ name, state }) => state === "streaming" && site.scope.nodes.includes(name))
+        .map(({ name }) => name);
   const missingSlots = await awaitSlotsForSwitchover(patroni, primary.name, candidates, connections, say);
   if (missingSlots && !allowDataLoss) {
     throw new UserError(
       `Can't switch over from ${primary.name} yet: no synchronized copy of slot ${missingSlots}, so its CDC client would miss changes. Let the client catch up, and try again. If the slot is not needed: --allow-data-loss`,
     );
   }
-  await switchOver(container, primary.name, to, say, wait);
-  const newPrimary = await patroni.awaitStreaming({
+  const changesSite = to !== undefined && !site.scope.nodes.includes(to);
+  await (changesSite
+    ? switchSites(plan, primary.name, to, say, wait)
+    : switchOver(container, primary.name, to, say, wait));
+  const involved = changesSite ? patroni : site;
+  const newPrimary = await involved.awaitStreaming({
     timeout: 60_000,
     explain: (behind) => replicationError(patroni, behind),
   });
-  return succeed(`${newPrimary} is now the primary, and all standbys replicate from it.`);
+  return succeed(
+    `${newPrimary} is now the primary, and all standbys${involved === patroni ? "" : " of its site"} replicate from it.`,
+  );
 }
 
 async function replicationError(
@@ -66,19 +81,22 @@ function succeed(line: string): number {
   return 0;
 }
 
+/** Throws a UserError if `node` is not declared. */
+export async function loadPlanWithNode(stack: string, node: string | undefined): Promise<ClusterPlan> {
+  await prepare({ docker: "answers", cluster: stack });
+  const plan = await loadPlan(stack);
+  if (node === undefined || plan.nodes.some(({ name }) => name === node)) return plan;
+  throw new UserError(`${stack} has no node ${node}; it has ${plan.nodes.map(({ name }) => name).join(", ")}.`);
+}
+
 /**
  * Returns the Patroni cluster of `node`, or else the one that clients reach (in mode logical, the publisher's). Includes members
  * that are no longer declared, since they take part until `up` has removed them.
  */
-export async function findScope(stack: string, node: string | undefined): Promise<Patroni> {
-  await prepare({ docker: "answers", cluster: stack });
-  const plan = await loadPlan(stack);
+export async function findScope(plan: ClusterPlan, node: string | undefined): Promise<Patroni> {
   const scope = plan.scopes.find(({ name, nodes }) =>
     node === undefined ? isClientScope(plan, name) : nodes.includes(node),
-  );
-  if (scope === undefined) {
-    throw new UserError(`${stack} has no node ${node}; it has ${plan.nodes.map(({ name }) => name).join(", ")}.`);
-  }
+  )!;
   const members = (await new Patroni(plan, scope).members()) ?? [];
   const undeclared = members.map(({ name }) => name).filter((name) => !scope.nodes.includes(name));
   return new Patroni(plan, { ...scope, nodes: [...scope.nodes, ...undeclared] });

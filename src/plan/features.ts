@@ -9,6 +9,7 @@ import { monitoring } from "../features/monitoring/feature.ts";
 import { notify } from "../features/notify/feature.ts";
 import { pooling } from "../features/pooler/feature.ts";
 import { serverCertificate } from "../features/serverCertificate/feature.ts";
+import { sites } from "../features/sites/feature.ts";
 import type { Feature } from "../model/feature.ts";
 
 /** All optional features, in the order in which they are read and planned. */
@@ -20,6 +21,7 @@ export const features: readonly Feature[] = [
   allowList,
   directPorts,
   maxLag,
+  sites,
   serverCertificate,
   backups,
   monitoring,

@@ -16,6 +16,7 @@ import { planArbiters, planNode, planProxies } from "../model/containers.ts";
 import type { AddressResolver } from "../model/feature.ts";
 import { allowedNetworks } from "../model/guarantees.ts";
 import { findParameter, versionOf, versionOfNode } from "../model/postgres/versions.ts";
+import { hasTwoSites, onSameSite, siteOf } from "../model/sites.ts";
 import { features } from "./features.ts";
 import { renderSettings } from "./settings.ts";
 
@@ -83,8 +84,16 @@ function renderCoreFiles(
   at: AddressResolver,
 ): Record<string, string> {
   const names = arbiters.map(({ name }) => name);
-  const nearestFirst = ({ host }: NodeSpec) =>
-    arbiters.toSorted((a, b) => Number(b.host === host) - Number(a.host === host)).map(({ name }) => at(name, "etcd"));
+  const nearestFirst = (node: NodeSpec) =>
+    onSameSite(spec, node, arbiters)
+      .toSorted((a, b) => Number(b.host === node.host) - Number(a.host === node.host))
+      .map(({ name }) => at(name, "etcd"));
+  const renderMember = (arbiter: ContainerPlan) =>
+    renderEtcdMember(
+      arbiter.name,
+      onSameSite(spec, arbiter, arbiters).map(({ name }) => name),
+      at,
+    );
   return {
     "patroni.yml": renderPatroni(
       spec,
@@ -105,7 +114,7 @@ function renderCoreFiles(
     ),
     "members.json": renderMembers(nodes),
     ...(isMultiHost(spec)
-      ? Object.fromEntries(names.map((name) => [`${name}/etcd.yml`, renderEtcdMember(name, names, at)]))
+      ? Object.fromEntries(arbiters.map((each) => [`${each.name}/etcd.yml`, renderMember(each)]))
       : { "etcd.yml": renderEtcd() }),
     "haproxy.cfg": renderHaproxy(
       listeners,
@@ -141,14 +150,27 @@ function withVersionDefaults(spec: ClusterSpec, node: NodePlan): ClusterSpec {
 /** The proxy's port for the first subscriber, inside the Docker network. */
 const firstSubscriberPort = 6001;
 
-function planListeners({ port, readOnlyPort, logical, nodes: specs }: ClusterSpec): Listener[] {
+function planListeners(spec: ClusterSpec): Listener[] {
+  const { port, readOnlyPort, logical, nodes: specs } = spec;
+  const remoteHosts = specs.map((node) => [
+    node.name,
+    spec.hosts.filter(({ site }) => site !== siteOf(spec, node)).map(({ name }) => name),
+  ]);
   const nodesWithPort = (nodePort?: number) => specs.filter((node) => node.port === nodePort).map(({ name }) => name);
   const nodes = nodesWithPort();
   // If the publisher has no standbys, the read-only port routes to the publisher itself.
   const readRole = logical && specs.every(({ follows }) => !follows) ? "primary" : "standby";
   return [
     { name: "primary", key: "port", internal: 5432, external: port, role: "primary" as const, nodes },
-    { name: "standby", key: "readOnlyPort", internal: 5433, external: readOnlyPort, role: readRole, nodes: [...nodes] },
+    {
+      name: "standby",
+      key: "readOnlyPort",
+      internal: 5433,
+      external: readOnlyPort,
+      role: readRole,
+      nodes: [...nodes],
+      ...(hasTwoSites(spec) && { remoteHosts: Object.fromEntries(remoteHosts) }),
+    },
     ...nodesWithClusterVersion(specs)
       .filter((node) => node.port !== undefined)
       .map((node, index) => ({

@@ -4,6 +4,7 @@ import { type Container, ignoreNotRunning } from "../docker/container.ts";
 import { Shell } from "../docker/shell.ts";
 import { type ClusterPlan, dockerCommand, type ScopePlan } from "../model/clusterPlan.ts";
 import { paths } from "../model/paths.ts";
+import { groupBySite, hasTwoSites } from "../model/sites.ts";
 import { until } from "../util/until.ts";
 import { UserError } from "../util/userError.ts";
 import { type Connections, psqlSession } from "./connections.ts";
@@ -11,7 +12,7 @@ import { type Connections, psqlSession } from "./connections.ts";
 /** A member as Patroni describes it (`GET /cluster`). */
 export interface Member {
   readonly name: string;
-  readonly role: "leader" | "sync_standby" | "quorum_standby" | "replica";
+  readonly role: "leader" | "standby_leader" | "sync_standby" | "quorum_standby" | "replica";
   /** Such as `running`, `streaming`, `starting`, `creating replica`, `stopped`, `start failed`. */
   readonly state: string;
   readonly timeline?: number;
@@ -42,6 +43,9 @@ export const pendingChanges = ({ pending_restart_reason: reason = {} }: Pick<Mem
 
 /** The command that re-clones a standby. Patroni refuses it for the leader, and while there is no leader. */
 export function recloneCommand(plan: ClusterPlan, node: string): string {
+  // patronictl does not accept the leader of a standby site.
+  if (hasTwoSites(plan))
+    return `${dockerCommand(plan, "exec", node)} curl -sS -X POST --cacert ${paths.ca} --cert ${paths.certificate} https://localhost:8008/reinitialize`;
   const { scope } = plan.nodes.find(({ name }) => name === node)!;
   return `${dockerCommand(plan, "exec", node)} patronictl reinit --force --wait ${scope} ${node}`;
 }
@@ -72,9 +76,11 @@ interface AwaitStreamingOptions {
  */
 export class Patroni {
   readonly scope: ScopePlan;
+  private readonly plan: ContainerLocations;
   private readonly containers: ReadonlyMap<string, Container>;
 
   constructor(plan: ContainerLocations, scope: ScopePlan) {
+    this.plan = plan;
     this.scope = scope;
     this.containers = new Map(scope.nodes.map((name) => [name, containerOf(plan, name)]));
   }
@@ -85,15 +91,30 @@ export class Patroni {
     return container;
   }
 
+  /** A client for each site, limited to that site's nodes. */
+  sites(): Patroni[] {
+    const groups = groupBySite(this.plan, this.scope.nodes);
+    return groups.length === 1 ? [this] : groups.map((nodes) => new Patroni(this.plan, { ...this.scope, nodes }));
+  }
+
+  /** The state of all sites. Where both have a leader, the one that has replaced the other comes first. */
+  async view(): Promise<PatroniView | undefined> {
+    const views = (await Promise.all(this.sites().map((site) => site.viewOfSite()))).flatMap((each) => each ?? []);
+    if (views.length < 2) return views[0];
+    const timelineOf = ({ members }: PatroniView) => members.find(isRunningPrimary)?.timeline ?? 0;
+    const members = views.toSorted((a, b) => timelineOf(b) - timelineOf(a)).flatMap((each) => each.members);
+    return { members, pause: views.some(({ pause }) => pause) };
+  }
+
   /**
-   * The state of the cluster, preferably from the leader: a partitioned node may report stale state for 30 s. If no
+   * The state of one site, preferably from the leader: a partitioned node may report stale state for 30 s. If no
    * node reports itself as the leader, returns the first response; undefined if no node responds.
    */
-  async view(): Promise<PatroniView | undefined> {
+  private async viewOfSite(): Promise<PatroniView | undefined> {
     let first: PatroniView | undefined;
     for await (const { node, body } of this.responses("GET", "/cluster")) {
       const view: PatroniView = JSON.parse(body);
-      if (view.members.some(({ name, role }) => name === node && role === "leader")) return view;
+      if (view.members.some(({ name, role }) => name === node && role.endsWith("leader"))) return view;
       first ??= view;
     }
     return first;

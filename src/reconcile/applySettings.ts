@@ -13,6 +13,7 @@ import { standbyLimits } from "../model/keys/parameters.ts";
 import { parseOnce } from "../observe/evidence.ts";
 import { keepSettings } from "../plan/settings.ts";
 import type { Connections } from "../postgres/connections.ts";
+import { readSettings, writeSettings } from "../postgres/dynamicConfiguration.ts";
 import { isServing, type Member, type Patroni, pendingChanges } from "../postgres/patroni.ts";
 import { say } from "../util/progress.ts";
 import { until } from "../util/until.ts";
@@ -31,12 +32,15 @@ export async function applySettings(
   plan: Pick<ClusterPlan, "files" | "databases">,
   trial: ValidationTarget,
 ): Promise<void> {
-  const response = await patroni.requestAny("GET", "/config");
-  if (response === undefined) throw new UserError(`Patroni is not responding on any node of ${patroni.scope.name}.`);
-  let current = JSON.parse(response.body);
+  const sites = await Promise.all(patroni.sites().map(async (site) => ({ site, current: await readSettings(site) })));
+  const { current } = sites[0]!;
   const declared = keepSettings(parse(patroni.scope.settings), current, plan);
   // An interrupted `up` may have written the settings and left restarts pending.
-  if (isDeepStrictEqual(current, declared) && (await listPendingRestarts(patroni)).length === 0) return;
+  if (
+    sites.every((each) => isDeepStrictEqual(each.current, declared)) &&
+    (await listPendingRestarts(patroni)).length === 0
+  )
+    return;
   const { parameters } = declared.postgresql;
   // A parameter that is no longer declared returns to its default, which may need a restart, too.
   const names = Object.keys({ ...current.postgresql?.parameters, ...parameters });
@@ -44,12 +48,10 @@ export async function applySettings(
   await refuseFewerThanPrepared(patroni, connections, expected);
   for (const limits of await planLimitSteps(patroni, connections, expected, parameters, trial)) {
     const settings = { ...declared, postgresql: { ...declared.postgresql, parameters: { ...parameters, ...limits } } };
-    if (!isDeepStrictEqual(current, settings)) {
-      const written = await patroni.requestAny("PUT", "/config", settings);
-      if (written?.status !== 200)
-        throw new UserError(`Patroni rejected the settings: ${written?.body ?? "no response"}`);
+    for (const each of sites.filter((each) => !isDeepStrictEqual(each.current, settings))) {
+      await writeSettings(each.site, settings);
       say(`${patroni.scope.name}: settings written`);
-      current = settings;
+      each.current = settings;
     }
     await awaitReloaded(patroni, connections, plan.files, new Map([...expected, ...Object.entries(limits)]));
     await restartPending(patroni);

@@ -7,6 +7,7 @@ import { findDataLoss, findDiskShortage } from "../cluster/nodes/volumes.ts";
 import { imageOf } from "../docker/buildImage.ts";
 import { checkExtensionRemoval } from "../features/databases/extensionsInUse.ts";
 import { checkLocaleChange } from "../features/databases/localeEdits.ts";
+import { checkSiteRemoval } from "../features/sites/preflight.ts";
 import type { Changes, Declared } from "../model/change.ts";
 import type { ClusterPlan } from "../model/clusterPlan.ts";
 import { Connections } from "../postgres/connections.ts";
@@ -26,6 +27,7 @@ export async function checkEditPreconditions(
   if (tooLittleMemory) return tooLittleMemory;
   await using connections = new Connections();
   const refusal =
+    (await checkSiteRemoval(applied.plan, plan)) ||
     (await findUnvalidatedSettings(applied.plan, connections)) ||
     (await findStalledUpdate(plan, imageOf(spec).name)) ||
     (await checkExtensionRemoval(applied, spec, connections)) ||

@@ -66,7 +66,7 @@ export function renderHaproxy(listeners: readonly Listener[], at?: At, options: 
       ? `  server ${node} ${hostAndPort(at(node, "postgres"))} port ${at(node, "role").port}\n`
       : `  server ${node} ${internalHostName(node)}:5432\n`;
   const downInterval = (listener: string) => (options.seeksPrimary && listener === "primary" ? " downinter 500ms" : "");
-  const section = ({ name, internal, role, nodes }: Listener) => `
+  const section = ({ name, internal, role, nodes, remoteHosts }: Listener) => `
 listen ${name}
   bind ${options.address}:${internal}
   balance leastconn
@@ -77,7 +77,7 @@ listen ${name}
   tcp-check expect rstring '^${role}( (${nodes.join("|")}))?$'
   # Twice, because a busy machine answers late.
   default-server check ${at ? "" : "port 8009 "}inter ${role === "primary" ? "100ms" : "500ms"} fastinter 50ms${downInterval(name)} fall 2 rise 1
-${at ? "" : "  default-server resolvers docker resolve-prefer ipv4 init-addr last,libc,none\n"}${nodes.map(server).join("")}`;
+${at ? "" : "  default-server resolvers docker resolve-prefer ipv4 init-addr last,libc,none\n"}${nodes.map((node) => asBackupOn(remoteHosts?.[node], server(node))).join("")}`;
   return `global
   lua-load /usr/local/share/sessions.lua${options.scripts}
   # Where that asks which servers are up.
@@ -97,6 +97,15 @@ defaults
   # From then on.
   timeout tunnel 7d
 ${["cli", "srv"].map((side) => `  option ${side}tcpka\n${keepaliveOf(side)}`).join("")}${at ? "" : resolvers}${listeners.map(section).join("")}`;
+}
+
+/** Marks a `server` line as a backup in the proxies and read-only poolers of `hosts`. All hosts have the same file. */
+function asBackupOn(hosts: readonly string[] | undefined, line: string): string {
+  if (!hosts) return line;
+  const conditions = hosts.flatMap((host) =>
+    ["proxy", "pool-ro"].map((role) => `streq("$HOSTNAME",${internalHostName(`${role}-${host}`)})`),
+  );
+  return `.if ${conditions.join("||")}\n${line.trimEnd()} backup\n.else\n${line}.endif\n`;
 }
 
 const keepaliveOf = (side: string) =>

@@ -32,7 +32,8 @@ export async function switchOver(
   await awaitQuorumStandby(container, candidate);
   await prepareStop(container, primary, say, wait);
   const unblock = (node: string) => unblockReplay(container, node);
-  const ready = await withConnection(container, (client) => awaitReplayed(client, candidate, say, unblock));
+  const members = (await membersSeenBy(container)).map(({ name }) => name);
+  const ready = await withConnection(container, (client) => awaitReplayed(client, candidate, say, unblock, members));
   const answer = await requestPatroni(container, "POST", "/switchover", { leader: primary, candidate: ready });
   if (answer && isSwitchoverRefused(answer, await membersSeenBy(container), primary)) {
     const reasons = parseRefusalReasons(await container.logTail(200));
@@ -55,26 +56,27 @@ async function awaitQuorumStandby(primary: Container, candidate: string | undefi
 
 /** The standbys by unreplayed WAL, least first; among equals, synchronous standbys come first. */
 const unreplayedQuery = `select application_name as name, greatest($1 - replay_lsn, 0)::float8 as bytes from pg_stat_replication
-  where usename = 'replicator' and replay_lsn is not null order by bytes, sync_state = 'async'`;
+  where usename = 'replicator' and replay_lsn is not null and coalesce(application_name = any($2), true) order by bytes, sync_state = 'async'`;
 
 /**
  * Waits for WAL replay while clients can still write. Patroni considers only the WAL that a standby has received, and
  * writes would be down until that is replayed. Returns the node to promote: `candidate`, else a standby that has caught
  * up, or undefined if all have. `unblock` is called for a node whose replay does not advance, and returns the sessions
- * that it has terminated.
+ * that it has terminated. `among` leaves out the standbys of another site.
  */
 export async function awaitReplayed(
   primary: Pick<Client, "query">,
   candidate: string | undefined,
   say: (line: string) => void,
   unblock: (node: string) => Promise<readonly string[]>,
+  among?: readonly string[],
 ): Promise<string | undefined> {
   const [{ lsn }] = (await primary.query("select pg_current_wal_flush_lsn() as lsn")).rows;
   let behind = "";
   let previous: { name: string; bytes: number } | undefined;
   const timer = setTimeout(() => say(`${behind}; writes continue meanwhile`), 2_000);
   const findCaughtUp = async () => {
-    const { rows } = await primary.query<{ name: string; bytes: number }>(unreplayedQuery, [lsn]);
+    const { rows } = await primary.query<{ name: string; bytes: number }>(unreplayedQuery, [lsn, among]);
     const best = rows.find(({ name }) => name === (candidate ?? name));
     // If the candidate is not streaming, Patroni's refusal gives the reason.
     if (!best || rows.every(({ bytes }) => bytes === 0)) return { name: candidate };

@@ -240,6 +240,12 @@ function edits({ spec: { backups: old } }: Declared, { spec: { backups: current 
   const encryptionRefusal = "the encryption of an existing repository cannot be changed: choose another folder or path";
   return [
     ...change("reload", moved, [], movedWarning),
+    ...change(
+      "reload",
+      old.host && current.host ? difference("backups.host", old.host, current.host) : [],
+      [],
+      !current.repository.s3 && movedWarning,
+    ),
     ...change("reload", days, [], current.days < old.days && "older backups are removed"),
     ...change("refused", encrypted, [], encryptionRefusal),
     ...change("reload", [

@@ -9,6 +9,7 @@ import type { Keys } from "../../model/keys/key.ts";
 import { text } from "../../model/keys/schemas.ts";
 import type { Section } from "../../model/keys/section.ts";
 import { internalHostName } from "../../model/paths.ts";
+import { hasTwoSites, onSameSite } from "../../model/sites.ts";
 import { type Alert, alerts } from "../../observe/alerts.ts";
 import { commandLine } from "../../util/commandLine.ts";
 
@@ -94,6 +95,9 @@ function renderConfig(plan: ClusterPlan, at: AddressResolver): string {
     urls((each) => isHostLocal(each) && each.host === host),
   ]);
   const upgradeNodes = plan.scopes.filter(({ follows }) => follows).flatMap(({ nodes }) => nodes);
+  const arbiters = containersWithRole(plan, "arbiter");
+  const etcdUrls = (members: readonly ContainerPlan[]) =>
+    members.map(({ name }) => `https://${hostAndPort(at(name, "etcd"))}`);
   const config = {
     cluster: stack,
     more: `What to do: ${commandLine("status")} --stack ${stack}`,
@@ -105,7 +109,13 @@ function renderConfig(plan: ClusterPlan, at: AddressResolver): string {
     }),
     containers: urls((each) => !isHostLocal(each)),
     ...(isMultiHost(plan) && { beside: Object.fromEntries(beside) }),
-    etcd: containersWithRole(plan, "arbiter").map(({ name }) => `https://${hostAndPort(at(name, "etcd"))}`),
+    etcd: etcdUrls(arbiters),
+    // Each site notifies by itself, since the other may be lost.
+    ...(hasTwoSites(plan) && {
+      etcd_by_notifier: Object.fromEntries(
+        containersWithRole(plan, "notify").map((each) => [each.name, etcdUrls(onSameSite(plan, each, arbiters))]),
+      ),
+    }),
     limits: alerts.flatMap(thresholdOf),
   };
   return `${JSON.stringify(config, null, 1)}\n`;

@@ -1,5 +1,6 @@
 import { type ClusterPlan, containerPlanOf, containersWithRole, dockerCommand } from "../../model/clusterPlan.ts";
 import { type Finding, fail, pass, type Remedy, remedyText, upRepairs } from "../../model/finding.ts";
+import { onSameSite } from "../../model/sites.ts";
 import { type ArbiterState, isArbiterHealthy } from "../../observe/arbiter.ts";
 import type { Evidence, NoAnswer } from "../../observe/evidence.ts";
 import { logsCommand } from "../../util/commandLine.ts";
@@ -33,6 +34,9 @@ function examineEtcd(plan: ClusterPlan, { etcdFault, memberFaults = {} }: Arbite
     return [fail("arbiter", `etcd is not healthy: ${etcdFault}`, remedy(etcdFault, name))];
   }
   const faults = Object.entries(memberFaults).map(([name, fault]) => {
+    const site = onSameSite(plan, containerPlanOf(plan, name), containersWithRole(plan, "arbiter"));
+    if (site.every((each) => each.name in memberFaults))
+      return fail("arbiter", `the etcd of this site is not healthy: ${fault}`, remedy(fault, name), name);
     const detail = `this etcd member is not healthy; the others have a quorum, but the loss of another host may stop writes: ${fault}`;
     const advice = "check the host's disk, and that the other hosts can reach its ports";
     return fail("arbiter", detail, `${advice}: ${remedyText(remedy(fault, name))}`, name);

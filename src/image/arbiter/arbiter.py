@@ -79,10 +79,11 @@ def watch_quota() -> None:
 # would be rejected, and one that is declared later would start its own cluster. So a member without data asks to be added first.
 
 
-def other_members(own: str) -> list[str]:
-    """The client URLs of the other etcd members, from Patroni's configuration."""
-    hosts = yaml.safe_load(read_text(f"{CONFIG}/patroni.yml"))["etcd3"]["hosts"]
-    return [f"https://{host}" for host in hosts if f"https://{host}" != own]
+def other_members(config: Mapping[str, Any]) -> list[str]:
+    """The client URLs of the other etcd members of this site. A member's client port precedes its peer port."""
+    members = dict(each.split("=") for each in config["initial-cluster"].split(","))
+    peers = [urllib.parse.urlsplit(url) for name, url in members.items() if name != config["name"]]
+    return [f"https://{each.hostname}:{each.port - 1}" for each in peers]
 
 
 def cluster_settings(config: Mapping[str, Any]) -> dict[str, str]:
@@ -122,7 +123,7 @@ def join(config: Mapping[str, Any], context: ssl.SSLContext) -> dict[str, str] |
     host."""
     name, own = config["name"], config["initial-advertise-peer-urls"]
     is_refused = False
-    for url in other_members(config["advertise-client-urls"]):
+    for url in other_members(config):
         members = None
         with contextlib.suppress(OSError):
             members = call(context, url, "cluster/member/list", {}).get("members", [])
@@ -144,7 +145,8 @@ def join(config: Mapping[str, Any], context: ssl.SSLContext) -> dict[str, str] |
     if is_refused:
         return None
     # All members need the same token, which must differ from that of other clusters.
-    return {"initial-cluster-token": config["initial-cluster"], "initial-cluster-state": "new"}
+    token = config["initial-cluster"] if other_members(config) else str(uuid.uuid4())
+    return {"initial-cluster-token": token, "initial-cluster-state": "new"}
 
 
 def config_path() -> str:

@@ -92,6 +92,7 @@ def restore_server(stanza: str, data: str, options: list[str], log: Log) -> str 
             # A new cluster starts with its own settings. With those of the original, it would run the original's jobs too.
             with contextlib.suppress(FileNotFoundError):
                 os.remove(f"{copy}/patroni.dynamic.json")
+        make_site_primary(f"{copy}/patroni.dynamic.json")
         tablespaces.move_restored(copy, volume, f"{volume}/tablespaces-{int(time.time())}", known)
         os.rename(copy, data)
         return reached
@@ -291,6 +292,14 @@ def drop_subscriptions() -> None:
     run_in_each_database("""select format('alter subscription %I disable', subname),
             format('alter subscription %I set (slot_name = none)', subname), format('drop subscription %I', subname)
         from pg_subscription where subdbid = (select oid from pg_database where datname = current_database())""")
+
+
+def make_site_primary(path: str) -> None:
+    """With two sites, the site of the restored node becomes primary, whichever site the backup was taken on (see `site_rule`)."""
+    config = json.loads(read_text(path, absent="{}"))
+    if "site" in config:
+        config.pop("standby_cluster", None)
+        write_text(path, json.dumps({**config, "site": {"term": int(time.time()), "alone": True}}))
 
 
 def queue_new_timeline(data: str) -> None:

@@ -110,7 +110,7 @@ def main() -> None:
     threading.Thread(target=serve_metrics, args=(PORT, render_metrics), daemon=True).start()
     while True:
         config = json.loads(read_text(f"{FOLDER}/config.json"))  # `up` may have changed it
-        store.members = config["etcd"]
+        store.members = config.get("etcd_by_notifier", {}).get(socket.gethostname().partition(".")[0], config["etcd"])
         webhook.configure(read_text(f"{FOLDER}/url").strip(), read_text(f"{FOLDER}/ca.crt"))
         faults = timer([*find_faults(scrape_all(config["containers"]), config), *host_local_faults(config, store)])
         notifier(config, faults, timer.seconds_without_worse(health_of(faults)))

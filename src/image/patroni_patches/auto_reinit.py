@@ -11,6 +11,7 @@ import psycopg2
 from local_server import children
 from patching import expect, wrap
 from psycopg2 import extras
+from upstream_member import upstream_member
 from wal import SEGMENT, as_lsn, segment
 
 logger = logging.getLogger(__name__)
@@ -45,7 +46,7 @@ class AutoReinit:
         return follow(*arguments, **options)
 
     def is_stalled(self) -> bool:
-        if self.ha.cluster.is_unlocked() or self.ha.is_paused():
+        if not upstream_member(self.ha) or self.ha.is_paused():
             return False
         if self.server.state != "running":
             return self.server.state == "starting"
@@ -67,7 +68,7 @@ class AutoReinit:
         """Requests the WAL from the primary as the standby does. A diverged standby gets a different error, and is left to `rewind`."""
         if not timeline:
             return False
-        primary = self.ha.cluster.leader.conn_kwargs(self.server.config.replication)
+        primary = upstream_member(self.ha).conn_kwargs(self.server.config.replication)
         parameters = {**primary, "connect_timeout": 3, "connection_factory": extras.PhysicalReplicationConnection}
         try:
             with contextlib.closing(psycopg2.connect(**parameters)) as connection:

@@ -22,6 +22,7 @@ from files import read_text
 from patching import wrap
 from patroni import global_config
 from patroni.dcs import Cluster
+from site_topology import topology
 
 MEMBERS = "/etc/postgres-cluster/members.json"
 # Interval of the HA loop while there is no database yet.
@@ -32,8 +33,9 @@ logger = logging.getLogger(__name__)
 
 
 def declared_nodes(scope: str) -> list[str]:
-    """The declared nodes of a Patroni cluster; empty if the whole cluster is being removed."""
-    return json.loads(read_text(MEMBERS)).get(scope, [])
+    """The declared nodes of a Patroni cluster on this site; empty if the whole cluster is being removed."""
+    remote = topology().remote
+    return [name for name in json.loads(read_text(MEMBERS)).get(scope, []) if name not in remote]
 
 
 def has_history(cluster: Cluster) -> bool:
@@ -89,6 +91,8 @@ class BootstrapElection:
     def is_patronis_decision(self) -> bool:
         """Whether Patroni's own election applies: it has the history that it needs, or an operator has intervened."""
         cluster = self.ha.cluster
+        if self.ha.is_standby_cluster():  # its leader is not promoted
+            return True
         return has_history(cluster) or self.was_leader or self.ha.is_paused() or bool(cluster.failover)
 
     def reason_to_delay_initdb(self) -> str | None:

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from typing import Any
 
 from patching import wrap
+from upstream_member import upstream_member
 from wal_directory import FORCED_FAILOVERS
 
 
@@ -19,7 +20,7 @@ def recheck_divergence() -> Callable[..., str]:
 
     def check_and_follow(follow: Callable[..., str], self: Any, *arguments: Any, **options: Any) -> str:
         nonlocal next_check
-        server, leader = self.state_handler, self.cluster.leader
+        server, leader = self.state_handler, upstream_member(self)
         is_stalled = leader and leader.name != server.name and server.replication_state() != "streaming"
         # Without a password file, Patroni compares False with None, and rereads all settings every second: needless while streaming.
         server.config._passfile_mtime = False if leader and not is_stalled else None

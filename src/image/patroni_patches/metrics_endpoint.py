@@ -16,6 +16,8 @@ from node_metrics import HOME, NODE_HELP, certificate_metrics, disk_usage_metric
 from patching import add_endpoint, wrap
 from patroni.api import RestApiHandler
 from server_metrics import ServerMetrics
+from site_link import SiteLink
+from site_topology import topology
 
 SAMPLE_INTERVAL = 30  # seconds
 logger = logging.getLogger(__name__)
@@ -23,8 +25,8 @@ SAMPLES_PER_HOUR = 3600 // SAMPLE_INTERVAL
 
 
 class MetricsEndpoint:
-    def __init__(self, patroni: Any) -> None:
-        self.patroni = patroni
+    def __init__(self, patroni: Any, site_link: SiteLink) -> None:
+        self.patroni, self.site_link = patroni, site_link
         self.server = ServerMetrics()
         self.hour: collections.deque[dict[str, Any]] = collections.deque(maxlen=SAMPLES_PER_HOUR)
         self.logged_errors: set[str] = set()
@@ -63,6 +65,8 @@ class MetricsEndpoint:
                     self.logged_errors.add(type(error).__name__)
                     logger.exception("cannot collect the %s metrics", part)
             found.append(Metric("unknown_seconds", now - self.collected_at.setdefault(part, now), {"part": part}))
+        if self.patroni.ha.is_standby_cluster():
+            found.append(Metric("primary_site_silent_seconds", self.site_link.silence()))
         return [*found, Metric("memory_kills_recent", self.recent_kills(found))]
 
     def recent_kills(self, found: list[Metric]) -> float:
@@ -72,7 +76,7 @@ class MetricsEndpoint:
 
     def server_metrics(self) -> list[Metric]:
         name, scope = self.patroni.postgresql.name, self.patroni.config["scope"]
-        found = self.server.collect([each for each in declared_nodes(scope) if each != name])
+        found = self.server.collect([each for each in (*declared_nodes(scope), *topology().remote) if each != name])
         # Patroni's own metrics report a server that is not running.
         if not found and self.patroni.postgresql.state == "running":
             raise TimeoutError("PostgreSQL is running, but does not respond to the metrics query")

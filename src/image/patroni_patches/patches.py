@@ -45,8 +45,11 @@ from programs import Failure
 from promotion import UnusedTimeline, speed_up_promotion
 from recovery_conflicts import RecoveryConflicts
 from role_endpoint import RoleMonitor, serve_role
+from site_link import SiteLink
+from site_promotion import SitePromotion
 from slot_priority import SlotPriority
 from slot_sync import SlotSync
+from standby_site import StandbySite
 from synchronous_standbys import collapse_star, default_quorum_size, expand_star, set_synchronized_slots
 from tablespaces import links, locations
 from waits import shorten_demotion, shorten_etcd_retries, shorten_polling
@@ -148,8 +151,11 @@ def patch_instance_and_run(run: Callable[[Any], None], patroni: Any) -> None:
     AutoReinit(patroni).apply()
     threading.Thread(target=HangWatchdog(patroni).watch, daemon=True).start()
     start_fast_failover(patroni)
-    MetricsEndpoint(patroni).apply()
-    role = RoleMonitor(patroni)
+    link = SiteLink(patroni)
+    StandbySite(link).apply()
+    SitePromotion(link).apply()
+    MetricsEndpoint(patroni, link).apply()
+    role = RoleMonitor(patroni, link)
     role.start()
     threading.Thread(target=serve_role, args=(role,), daemon=True).start()
     run(patroni)

@@ -92,6 +92,16 @@ def add_endpoint(api: Any, name: str, get_body: Callable[[], Any], method: str =
     setattr(api, f"do_{method}_{name}", respond)
 
 
+def add_json_endpoint(api: Any, name: str, handle: Callable[[Any], Any]) -> None:
+    """Adds `POST /name`, whose request has a JSON body too."""
+
+    def respond(handler: Any) -> None:
+        body = json.loads(handler.rfile.read(int(handler.headers["Content-Length"])))
+        handler.write_response(200, json.dumps(handle(body)), content_type="application/json")
+
+    setattr(api, f"do_POST_{name}", respond)
+
+
 def expect(owner: Any, *names: str) -> None:
     """Raises IncompatiblePatroni if an attribute is missing. Also for attributes that a patch uses only later."""
     for name in names:

@@ -17,6 +17,7 @@ from typing import Any
 
 from lock_queues import REPLAY_BLOCKERS
 from patching import add_endpoint, wrap
+from upstream_member import upstream_member
 
 POLL_SECONDS = 0.02
 
@@ -68,7 +69,7 @@ class RecoveryConflicts:
     def is_detached(self) -> bool:
         if self.server.state != "running" or self.server.role == "primary":
             return False
-        leader = self.ha.cluster and self.ha.cluster.leader
+        leader = upstream_member(self.ha)
         address = leader.conn_kwargs() if leader and leader.conn_url else {}
         return self.server.query(IS_DETACHED, address.get("host"), address.get("port"), retry=False)[0][0]
 

@@ -91,8 +91,8 @@ class RoleMonitor:
     # A server that takes this long to respond has no role.
     timeout = 0.75
 
-    def __init__(self, patroni: Any) -> None:
-        self.patroni = patroni
+    def __init__(self, patroni: Any, site_link: Any) -> None:
+        self.patroni, self.site_link = patroni, site_link
         self.primary_check = PrimaryCheck(patroni)
         self.stall_detector = StallDetector()
         self.replay_lag, self.is_lagging = ReplayLag(), False
@@ -105,12 +105,13 @@ class RoleMonitor:
     def start(self) -> None:
         wrap(self.patroni.ha, "set_is_leader", self.set_and_wake)
         wrap(self.patroni.postgresql, "set_state", self.set_and_wake)
+        wrap(self.patroni.postgresql, "set_role", self.set_and_wake)
         threading.Thread(target=self.watch, daemon=True).start()
 
     def set_and_wake(self, set_to: Callable[[Any], None], value: Any) -> None:
         before = self.expected()
         set_to(value)
-        if self.expected() != before:
+        if self.expected() != before or value == "promoted":
             self.changed.set()
 
     def watch(self) -> None:
@@ -130,7 +131,7 @@ class RoleMonitor:
         """The role according to Patroni. None while the server starts or stops."""
         if self.patroni.postgresql.state != "running":
             return None
-        return "primary" if self.patroni.ha.is_leader() else "standby"
+        return "primary" if self.patroni.ha.is_leader() and not self.patroni.ha.is_standby_cluster() else "standby"
 
     def next_interval(self) -> float:
         """Seconds until the next poll. In the cutover of an upgrade, clients wait until the new cluster's primary has noticed it."""
@@ -167,11 +168,17 @@ class RoleMonitor:
         max_lag, cluster = self.patroni.config.get("max_lag"), self.patroni.ha.cluster
         if not max_lag:
             return False
-        if cluster is None or not cluster.leader:
+        if self.patroni.ha.is_standby_cluster():
+            if self.site_link.is_broken() and self.site_link.silence() > max_lag:  # the other site may be writing
+                return True
+            primary_position = self.site_link.primary_position
+        elif cluster is None or not cluster.leader:
             return self.is_lagging
+        else:
+            primary_position = cluster.status.last_lsn
         cursor.execute(REPLAYED)
         ((replayed,),) = cursor.fetchall()
-        return self.replay_lag.measure(cluster.status.last_lsn, int(replayed or 0), time.monotonic()) > max_lag
+        return self.replay_lag.measure(primary_position, int(replayed or 0), time.monotonic()) > max_lag
 
     def current_role(self) -> str:
         if time.monotonic() - self.seen_at >= self.poll_intervals.get(self.seen, 0) + self.timeout:
@@ -193,8 +200,9 @@ def serve_role(role: RoleMonitor) -> None:
     second. The port is open only within the cluster's network. For `fast_failover`, any response is a sign of life."""
     port = socket.create_server(("", 8009), backlog=64)
     while True:
-        client, _ = port.accept()
+        client, (address, _) = port.accept()
         # The client may have disconnected.
         with client, contextlib.suppress(OSError):
-            if answer := role.current_role():
+            answer = role.current_role()
+            if answer and (answer != "primary" or role.site_link.is_visible_to(address)):
                 client.sendall(f"{answer} {role.patroni.postgresql.name}".encode())

@@ -36,6 +36,9 @@ class SlotPriority:
 
     def update(self, cluster: Any) -> None:
         leader = cluster.leader and cluster.leader.name
+        config = cluster.config.data if cluster.config else {}
+        if "standby_cluster" in config and "handover" not in config.get("site", {}):
+            leader = "the primary site"
         if leader:
             self.leader_seen_at = time.monotonic()
         if leader == self.server.name:

@@ -9,6 +9,7 @@ import psycopg2
 from patching import add_endpoint, before_slot_sync, expect
 from programs import Failure
 from slot_copier import SlotCopier
+from upstream_member import upstream_member
 
 logger = logging.getLogger(__name__)
 
@@ -31,12 +32,13 @@ class SlotSync:
         before_slot_sync(self.server, "cannot check slot synchronization", self.start_if_needed)
         add_endpoint(api, "missing_slots", self.missing)
 
-    def start_if_needed(self, cluster: Any) -> None:
+    def start_if_needed(self, _cluster: Any) -> None:
         if self.server.role == "primary" or self.server.state != "running" or self.attempt.is_alive():
             return
-        if not cluster.leader or self.server.replication_state() != "streaming":
+        leader = upstream_member(self.ha)
+        if not leader or self.server.replication_state() != "streaming":
             return
-        upstream = (self.server.is_running(), cluster.leader.name)
+        upstream = (self.server.is_running(), leader.conn_url)
         if upstream != self.tried_for:
             self.tried_for, self.retry_at, self.pause = upstream, 0.0, 1.0
         state = (upstream, self.server.slots_handler._query(COPIES))
@@ -65,7 +67,7 @@ class SlotSync:
             return {"error": str(error).strip()}
 
     def connect(self) -> SlotCopier:
-        leader = self.ha.cluster and self.ha.cluster.leader
+        leader = upstream_member(self.ha)
         if not leader:
             raise Failure("there is no primary")
         return SlotCopier(leader.conn_kwargs(self.server.config.rewind_credentials))

@@ -16,11 +16,13 @@ from typing import Any
 import psycopg2
 from files import read_text
 from local_server import children, connect_local
+from site_topology import topology
 
 # Seconds. A node that shuts down does not renew its lease, which lasts 20 s.
 TIMEOUT, LONG_TRANSACTION = 5, 0.5
 # Seconds after the role is withdrawn in which a connection may still arrive from a proxy that has just seen `primary`.
 LATE_CONNECT = 0.15
+LATE_CONNECT_ACROSS_SITES = 0.35
 
 # Only the pooler logs in with the cluster's certificate as other roles than these.
 POOLED = """select coalesce(extract(epoch from clock_timestamp() - xact_start), 0),
@@ -87,7 +89,7 @@ def drain(cursor: Any, server: Any) -> None:
             cursor.execute(END_AUTH_SESSIONS)
         return found
 
-    if wait_until_empty(TIMEOUT, remaining, LATE_CONNECT, 0.02):
+    if wait_until_empty(TIMEOUT, remaining, LATE_CONNECT_ACROSS_SITES if topology().remote else LATE_CONNECT, 0.02):
         for session in pooled_sessions(cursor, 0.001):
             print(f"pool: the shutdown aborts an open transaction: {session}", flush=True)
     cursor.connection.close()

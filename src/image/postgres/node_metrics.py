@@ -15,6 +15,7 @@ PACKAGES = f"{HOME}/packages.json"
 
 NODE_HELP = {
     "unknown_seconds": "Seconds for which a group of metrics could not be collected, although the node responds.",
+    "primary_site_silent_seconds": "On the standby site: seconds since the primary site last reported to this node.",
     "sessions": "Client sessions by state, without the cluster's own.",
     "connections_used_ratio": "Fraction of the connections available to clients that is in use.",
     "longest_transaction_seconds": "Age of the oldest open client transaction.",

@@ -61,6 +61,11 @@ const hosts = {
     required: true,
   },
   docker: { text: "The address of the host's Docker Engine.", schema: engineSchema, required: true },
+  site: {
+    text: "The host's site, such as a data centre. Of two sites, one replicates asynchronously from the other. See [Disaster recovery](../how-to/disaster-recovery.md).",
+    schema: hostNameSchema,
+    otherwise: "all hosts are one site",
+  },
 } satisfies Keys;
 
 const resources = {
@@ -162,7 +167,7 @@ export const clusterKeys = {
     },
   },
   hosts: {
-    text: "The Docker hosts of a multi-host cluster: three or more. Not every host needs a node. See [Multiple hosts](../how-to/multiple-hosts.md).",
+    text: "The Docker hosts of a multi-host cluster: three or more, or just one in a `site`. Not every host needs a node. See [Multiple hosts](../how-to/multiple-hosts.md).",
     isList: true,
     otherwise: "a single host, the current Docker Engine",
     keys: hosts,

@@ -92,7 +92,10 @@ export async function runDrill(
       patroni,
       connectionString,
       primary,
-      standbys: patroni.scope.nodes.filter((node) => node !== primary),
+      standbys: patroni
+        .sites()
+        .find(({ scope }) => scope.nodes.includes(primary))!
+        .scope.nodes.filter((node) => node !== primary),
       container: (name) => containerOf(plan, name),
       witness,
       say,

@@ -9,6 +9,7 @@ export const scenarioSummaries = {
   host: "host failure: all containers of the cluster on the primary's host are killed at once",
   cable: "network partition: the primary's host is isolated, but clients still reach it",
   switchover: "no fault: a planned switchover to another node",
+  site: "no fault: a switchover to the other site and back, twice",
   upgrade: "no fault: a cutover to the next major version of PostgreSQL, and a rollback",
   arbiter: "etcd and the sentinel are killed for longer than the lease of the leader key",
   proxy: "HAProxy is killed inside its container, so that Docker restarts it",

@@ -1,10 +1,13 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { switchOver } from "../../cluster/nodes/switchover.ts";
+import { awaitSlotsForSwitchover } from "../../cluster/nodes/syncedSlots.ts";
 import type { Container } from "../../docker/container.ts";
+import { switchSites } from "../../features/sites/switchover.ts";
 import { type ClusterPlan, containerPlanOf, containersWithRole } from "../../model/clusterPlan.ts";
 import { paths } from "../../model/paths.ts";
 import { versionOf, versions } from "../../model/postgres/versions.ts";
 import { tooManyConnections } from "../../observe/evidence.ts";
+import { Connections } from "../../postgres/connections.ts";
 import type { Patroni } from "../../postgres/patroni.ts";
 import { runCommand } from "../../util/subprocess.ts";
 import { UserError } from "../../util/userError.ts";
@@ -19,6 +22,7 @@ interface Drill {
   readonly connectionString: string;
   /** The primary before the fault. */
   readonly primary: string;
+  /** On the primary's site. */
   readonly standbys: readonly string[];
   /** Any container of the stack, by the name of the node, or `arbiter` or `proxy`. */
   readonly container: (name: string) => Container;
@@ -147,6 +151,21 @@ async function upgradeAndRollBack({ plan, witness, say, undo, interrupted }: Dri
   await witness.awaitAcknowledgement(failoverTimeoutMs, interrupted);
 }
 
+async function switchSitesAndBack({ plan, patroni, primary, witness, say, interrupted }: Drill): Promise<void> {
+  const [remote] = patroni.sites().find(({ scope }) => !scope.nodes.includes(primary))?.scope.nodes ?? [];
+  if (remote === undefined) throw new UserError("This scenario needs a cluster with two sites: see `hosts[].site`.");
+  await using connections = new Connections();
+  for (const to of [remote, primary, remote, primary]) {
+    const explain = () => new UserError("Not every node streams from the primary after the switchover.");
+    const from = await patroni.awaitStreaming({ timeout: 60_000, nodes: patroni.scope.nodes, interrupted, explain });
+    const missing = await awaitSlotsForSwitchover(patroni, from, [to], connections, say);
+    if (missing)
+      throw new UserError(`The drill has stopped, with ${from} as the primary: slot ${missing} is not synchronized.`);
+    await switchSites(plan, from, to, say);
+    await witness.awaitAcknowledgement(failoverTimeoutMs, interrupted);
+  }
+}
+
 export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
   kill: failoverScenario(killed),
   stop: failoverScenario(stopped),
@@ -166,6 +185,7 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
     say(`${primary}: switchover requested`);
     await switchOver(container(primary), primary);
   },
+  site: switchSitesAndBack,
   upgrade: upgradeAndRollBack,
   arbiter: async (drill) => {
     const undo = await inject(

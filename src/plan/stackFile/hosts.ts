@@ -1,6 +1,7 @@
 import { clientHost, describeAllowedHosts, maxNodesPerHost } from "../../model/addresses.ts";
 import { type HostSpec, type NodeSpec, nodesWithClusterVersion } from "../../model/clusterSpec.ts";
 import type { Section } from "../../model/keys/section.ts";
+import { sitesOf } from "../../model/sites.ts";
 import type { keys } from "./keys.ts";
 
 /** Reads `hosts`. Without that key, returns one unnamed host for the current Docker Engine. */
@@ -10,6 +11,7 @@ export function readHosts(root: Section<typeof keys>, publishAddress: string): r
     "hosts",
     "a list of hosts, each { name: a, address: 10.0.0.11, docker: ssh://root@10.0.0.11 }",
   );
+  const hasSites = sections.some((section) => section.get("site") !== undefined);
   const hosts = sections.map((section): HostSpec => {
     for (const key of ["name", "address", "docker"] as const) {
       const first = sections.find((each) => each.get(key) === section.get(key));
@@ -20,19 +22,32 @@ export function readHosts(root: Section<typeof keys>, publishAddress: string): r
       name: section.required("name", ""),
       address: section.required("address", ""),
       docker: section.required("docker", ""),
+      ...(hasSites && { site: section.required("site", "") }),
     };
   });
-  if (hosts.length === 2 || hosts.length === 1) {
+  if (hasSites) refuseInvalidSites(root, hosts);
+  else if (hosts.length === 2 || hosts.length === 1) {
     root.refuse(
       "hosts",
       hosts.length === 2 ? "has only two: in a network partition, neither would have a majority" : "has only one",
       "three or more",
       hosts.length === 2
-        ? "add a small third host without a node, as an arbiter"
+        ? "add a small third host without a node, as an arbiter; or give each host a `site` of its own"
         : "remove `hosts`, and set DOCKER_HOST",
     );
   }
   return hosts;
+}
+
+function refuseInvalidSites(root: Section<typeof keys>, hosts: readonly HostSpec[]): void {
+  const sites = sitesOf({ hosts }).filter(Boolean);
+  if (sites.length > 2) root.refuse("hosts", `has ${sites.length} sites`, "one or two sites");
+  for (const site of sites.filter((name) => hosts.filter((host) => host.site === name).length === 2))
+    root.refuse(
+      "hosts",
+      `has two on site ${site}: in a network partition, neither would have a majority`,
+      "one host on a site, or three and more",
+    );
 }
 
 /** Reads a node's `host`, which must be one of `hosts`. */

@@ -59,7 +59,7 @@ class Staleness(unittest.TestCase):
 
 class Answer(unittest.TestCase):
     def test_an_outdated_role_is_not_reported(self) -> None:
-        monitor = role_endpoint.RoleMonitor(mock.MagicMock())
+        monitor = role_endpoint.RoleMonitor(mock.MagicMock(), mock.MagicMock())
         monitor.seen, monitor.seen_at = "primary", 100
         with mock.patch.object(role_endpoint.time, "monotonic") as now:
             for now.return_value, answered in ((100.5, "primary"), (101.5, "")):
@@ -67,7 +67,8 @@ class Answer(unittest.TestCase):
 
     def test_during_an_upgrade_a_node_of_the_other_cluster_is_not_reported_as_primary(self) -> None:
         patroni = mock.MagicMock()
-        monitor = role_endpoint.RoleMonitor(patroni)
+        patroni.ha.is_standby_cluster.return_value = False
+        monitor = role_endpoint.RoleMonitor(patroni, mock.MagicMock())
         monitor.server = mock.MagicMock()
         monitor.follows = True
         answer = monitor.server.cursor.return_value.__enter__.return_value.fetchall
@@ -84,7 +85,8 @@ class Answer(unittest.TestCase):
 
     def test_the_server_is_asked_again_soon_while_it_may_get_another_role_or_the_writes(self) -> None:
         patroni = mock.MagicMock()
-        monitor = role_endpoint.RoleMonitor(patroni)
+        patroni.ha.is_standby_cluster.return_value = False
+        monitor = role_endpoint.RoleMonitor(patroni, mock.MagicMock())
         for (
             patroni.postgresql.state,
             patroni.ha.is_leader.return_value,
@@ -105,8 +107,9 @@ class Answer(unittest.TestCase):
 
     def test_taking_the_leader_key_triggers_a_poll_and_renewing_it_does_not(self) -> None:
         patroni = mock.MagicMock()
+        patroni.ha.is_standby_cluster.return_value = False
         patroni.postgresql.state = "running"
-        monitor = role_endpoint.RoleMonitor(patroni)
+        monitor = role_endpoint.RoleMonitor(patroni, mock.MagicMock())
         for patroni.ha.is_leader.return_value, wakes in ((True, False), (False, True)):
             monitor.set_and_wake(lambda is_leader: patroni.ha.is_leader.configure_mock(return_value=is_leader), True)
             self.assertEqual(monitor.changed.is_set(), wakes)
