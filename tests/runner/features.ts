@@ -47,6 +47,7 @@ export const features: Readonly<Record<string, readonly string[]>> = {
     "tools/offline-pulumi/plugins/tls.ts",
     ...src("cluster/pki/**", "features/serverCertificate/**", "image/server_certificate/**", "operations/rotate.ts"),
   ],
+  sites: [...elections, ...src("features/sites/**", "model/sites.ts"), "docs/how-to/disaster-recovery.md"],
   slots: src("features/cdc/**", "image/*/slot_*.py"),
   takeover: ["src/compat/**", "components/**"],
   tuning: src("features/tuning/**", "health/top/**", "health/page.ts", "cli/{top,open}.ts"),

@@ -14,7 +14,7 @@ const port = 5440;
 export class ClusterOnHosts implements AsyncDisposable {
   readonly hosts: Hosts;
   readonly cluster: TestCluster;
-  /** The numbers of the hosts that have a node. */
+  /** The numbers of the nodes. With one site, each is on the host of that number. */
   readonly numbers: readonly number[];
 
   private constructor(hosts: Hosts, cluster: TestCluster, numbers: readonly number[]) {
@@ -24,14 +24,24 @@ export class ClusterOnHosts implements AsyncDisposable {
   }
 
   /** @param nodes how many hosts have a node; the remaining hosts only vote in etcd */
-  static async start(count: number, nodes = count, config: StackConfig = {}): Promise<ClusterOnHosts> {
+  static async start(
+    count: number,
+    nodes = count,
+    config: StackConfig = {},
+    sites: readonly string[] = [],
+  ): Promise<ClusterOnHosts> {
     const all = Array.from({ length: count }, (_, index) => index + 1);
     const hosts = await Hosts.start(count);
     try {
       const cluster = await TestCluster.create({
         mode: "quorum",
         port,
-        hosts: all.map((host) => ({ name: `h${host}`, address: hosts.address(host), docker: hosts.docker(host) })),
+        hosts: all.map((host) => ({
+          name: `h${host}`,
+          address: hosts.address(host),
+          docker: hosts.docker(host),
+          site: sites[host - 1],
+        })),
         nodes: all.slice(0, nodes).map((host) => ({ name: `pg-${host}`, host: `h${host}` })),
         ...config,
       });
@@ -44,12 +54,25 @@ export class ClusterOnHosts implements AsyncDisposable {
     }
   }
 
+  /** Two sites of one host each: `pg-1` and `pg-2` are on host 1 (east), `pg-3` and `pg-4` on host 2 (west). */
+  static async startSites(config: StackConfig = {}): Promise<ClusterOnHosts> {
+    const nodes = [1, 2, 3, 4].map((number) => ({ name: `pg-${number}`, host: `h${Math.ceil(number / 2)}` }));
+    const { hosts, cluster } = await ClusterOnHosts.start(2, 2, { nodes, ...config }, ["east", "west"]);
+    return new ClusterOnHosts(hosts, cluster, [1, 2, 3, 4]);
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     await this.cluster[Symbol.asyncDispose]();
     this.hosts[Symbol.dispose]();
   }
 
-  /** Waits until one node is the primary and all others stream from it. Returns the number of the primary's host. */
+  /** Breaks or repairs the link between two sites. Clients still reach both. */
+  link(state: "down" | "up"): void {
+    this.hosts.way(1, 2, state);
+    this.hosts.way(2, 1, state);
+  }
+
+  /** Waits until one node is the primary and all others stream from it. Returns the primary's number. */
   whole(): Promise<number> {
     const query = `select pg_is_in_recovery() standby, count(*)::int standbys from pg_stat_replication
       where state = 'streaming' and application_name like 'pg-%'`;
@@ -80,10 +103,10 @@ export class ClusterOnHosts implements AsyncDisposable {
   }
 
   /** Starts clients on one host, which connect to that host's proxy. They are writing when this returns. */
-  async clientsOn(host: number) {
+  async clientsOn(host: number, how = { clients: 2, rate: 50 }) {
     const all = await this.cluster.connectionString();
     const through = all.replace(/@[^/]+\//, `@${this.hosts.address(host)}:${port}/`);
-    return this.clients(this.hosts.from(host), { connectionString: through, clients: 2, rate: 50 });
+    return this.clients(this.hosts.from(host), { connectionString: through, ...how });
   }
 
   /** Starts clients on another machine, whose connection string lists all hosts. */

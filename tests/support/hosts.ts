@@ -1,4 +1,5 @@
-import { execFileSync, spawn } from "node:child_process";
+import { type ChildProcess, execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
 import { mkdtempSync, openSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
@@ -26,6 +27,7 @@ export class Hosts implements Disposable {
   private readonly first = new Map<number, number>();
   /** Pairs of hosts, as `from to`, between which no packet passes. */
   private readonly blocked = new Set<string>();
+  private readonly links: ChildProcess[] = [];
   private net = "10.92.0";
   private readonly newest: readonly number[];
 
@@ -131,6 +133,20 @@ export class Hosts implements Disposable {
     run("ip", "-n", this.netns("switch"), "link", "set", `h${host}`, state);
   }
 
+  /** Puts a host behind a long-distance link, until it is killed. The returned function sets the link's properties. */
+  async distance(host: number): Promise<(link: { readonly roundTripMs: number; readonly loss?: number }) => void> {
+    const args = [
+      `--net=/run/netns/${this.netns("switch")}`,
+      "python3",
+      join(import.meta.dirname, "slow_link.py"),
+      `h${host}`,
+    ];
+    const link = spawn("nsenter", args, { stdio: ["pipe", "pipe", "inherit"] });
+    this.links.push(link);
+    await once(link.stdout, "data", { signal: AbortSignal.timeout(60_000) });
+    return ({ roundTripMs, loss = 0 }) => void link.stdin.write(`${roundTripMs / 2000} ${loss}\n`);
+  }
+
   /** Gives all running hosts addresses in another network. */
   moveTo(net: string): void {
     this.net = net;
@@ -148,6 +164,7 @@ export class Hosts implements Disposable {
   }
 
   [Symbol.dispose](): void {
+    for (const link of this.links) link.kill();
     for (const host of this.first.keys()) this.end(host);
     const all = run("ip", "netns", "list").match(new RegExp(`^hosts-${this.name}-\\w+`, "gm")) ?? [];
     for (const netns of all) run("ip", "netns", "del", netns);
@@ -175,7 +192,18 @@ export class Hosts implements Disposable {
   private plugIn(host: number): void {
     const [own, bridge] = [this.netns(host), this.netns("switch")];
     run("ip", "netns", "add", own);
-    const peer = ["type", "veth", "peer", "name", "eth0", "netns", own];
+    // A host keeps its MAC address when it boots again, as the ARP caches of the others expect.
+    const peer = [
+      "type",
+      "veth",
+      "peer",
+      "name",
+      "eth0",
+      "address",
+      `02:00:00:00:00:${host.toString(16)}`,
+      "netns",
+      own,
+    ];
     run("ip", "link", "add", `h${host}`, "netns", bridge, ...peer);
     run("ip", "-n", bridge, "link", "set", `h${host}`, "master", "br0", "up");
     run("ip", "-n", own, "addr", "add", `${this.address(host)}/24`, "dev", "eth0");

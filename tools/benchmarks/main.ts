@@ -18,6 +18,7 @@ import { hostContestants } from "./hosts.ts";
 import { importContestants } from "./import.ts";
 import { poolContestants } from "./pool.ts";
 import { type Benchmark, measureSeconds, type Run } from "./run.ts";
+import { siteContestants } from "./sites.ts";
 import { subscriberContestants } from "./subscriber.ts";
 import { throughputContestants } from "./throughput.ts";
 import { copyContestants, pauseContestants, upgradeLatencyContestants } from "./upgrade.ts";
@@ -197,6 +198,17 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
     unit: "s",
     targets: [{ of: "ours", atMost: 3.5 }],
     contestants: (resources) => hostContestants(resources, 3),
+  },
+  sites: {
+    title: "two simulated sites, 40 ms apart",
+    unit: "",
+    targets: [
+      { of: "s, longest pause in four switches", atMost: 2 },
+      { of: "s from failover to a commit", atMost: 10 },
+      { of: "s of lag", atMost: 0.5 },
+      { of: "ms per commit", over: "ms per commit, one site", atMost: 1.05 },
+    ],
+    contestants: siteContestants,
   },
   "small-host": {
     title: "two data hosts and one that only votes, the primary's host loses power: longest gap in acknowledged writes",

@@ -1,11 +1,9 @@
-import { spawn } from "node:child_process";
-import { join } from "node:path";
-import { createInterface } from "node:readline";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { ClusterOnHosts } from "../../support/clusterOnHosts.ts";
+import { startClients } from "./clients.ts";
 import { inject } from "./inject.ts";
 import { longPartition, type Round, scheduleOf } from "./schedule.ts";
-import type { Addresses, Answers } from "./workload.ts";
+import type { Answers } from "./workload.ts";
 
 /**
  * Bank transfers and list appends through the pool and the proxy of each of three hosts, under a random schedule of overlapping faults.
@@ -21,31 +19,9 @@ beforeAll(async () => {
 });
 afterAll(() => spread?.[Symbol.asyncDispose]());
 
-async function startClients() {
-  const { cluster, hosts, numbers } = spread;
-  const url = await cluster.connectionString();
-  const at = (port: number) => numbers.map((host) => url.replace(/@[^/]+\//, `@${hosts.address(host)}:${port}/`));
-  const addresses: Addresses = {
-    writers: [...at(cluster.plan.port), ...at(poolPort)],
-    readers: at(cluster.plan.readOnlyPort),
-  };
-  const [command, ...args] = [...hosts.fromOutside, process.execPath, join(import.meta.dirname, "workload.ts")];
-  const child = spawn(command!, [...args, JSON.stringify(addresses)], { stdio: ["pipe", "pipe", "inherit"] });
-  const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
-  return {
-    async request<Question extends keyof Answers>(question: Question): Promise<Answers[Question]> {
-      child.stdin.write(`${question}\n`);
-      const { value, done } = await lines.next();
-      if (done) throw new Error(`The clients have ended; their error is above. Seed: ${seed}`);
-      return JSON.parse(value);
-    },
-    [Symbol.dispose]: () => void child.kill(),
-  };
-}
-
 /** Ends at the first violation. Faults are only ended: the cluster must recover without an operator. */
 async function run(rounds: readonly Round[]): Promise<Answers["check"] & { readonly injected: number }> {
-  using clients = await startClients();
+  using clients = await startClients(spread, poolPort);
   let injected = 0;
   for (const [index, { faults, awaitsRejoin }] of rounds.entries()) {
     const primary = Number((await clients.request("primary")).at(-1));
