@@ -164,7 +164,8 @@ def patch_instance_and_run(run: Callable[[Any], None], patroni: Any) -> None:
 def expect_internals(patroni: Any) -> None:
     """Checks the attributes that patches use without replacing them. A change to one would otherwise show only during an incident."""
     expect(patroni.ha, "_leader_expiry", "sync_mode_is_active", "set_is_leader", "is_failsafe_mode", "check_timeline")
-    expect(patroni.dcs, "failsafe")
+    expect(patroni.dcs, "failsafe", "client_path")
+    expect(patroni.dcs._client, "range", "put")
     expect(patroni.ha._rewind, "_postgresql", "trigger_check_diverged_lsn")
     expect(Cluster.empty().status, "last_lsn")
     expect(patroni.request, "_pool")

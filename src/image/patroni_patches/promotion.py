@@ -18,6 +18,7 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 import psutil
+from etcd_gateway import decode
 from files import read_text, write_text
 from local_server import children
 from patching import wrap
@@ -81,10 +82,23 @@ class UnusedTimeline:
         taken = max(self.taken, self.patroni.ha.cluster.timeline if self.patroni.ha.cluster else 1)
         if self.archives() and not self.has_response.wait(max(0, self.deadline - time.monotonic())):
             taken = max(taken, newest_timeline(os.listdir(self.folder))) + SKIPPED_TIMELINES
+        taken = self.claim_next_timeline(max(taken, newest_timeline(os.listdir(self.folder)))) - 1
         # The promotion must proceed even if this fails.
         with contextlib.suppress(OSError):
             reserve(self.folder, taken)
         return promote(*arguments, **options)
+
+    def claim_next_timeline(self, taken: int) -> int:
+        """Records in etcd the timeline that this promotion begins. Patroni records it only afterwards. If this node died in between,
+        the next primary would take the same number, and this node could be neither started nor rewound."""
+        client, key = self.patroni.dcs._client, self.patroni.dcs.client_path("timeline")
+        try:
+            claimed = [int(decode(each["value"])) for each in client.range(key, serializable=False).get("kvs", [])]
+            taken = max([taken, *claimed])
+            client.put(key, str(taken + 1))
+        except Exception as error:  # the promotion must proceed
+            print(f"cannot record timeline {taken + 1} in etcd: {error}", flush=True)
+        return taken + 1
 
     def write_if_changed(self, write: Callable[[str], bool], history: str) -> bool:
         """Patroni assumes consecutive timelines, and would rewrite the history key every second if some are skipped."""
