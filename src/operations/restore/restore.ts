@@ -317,7 +317,7 @@ async function archiveCurrentWal(plan: ClusterPlan): Promise<void> {
   if (state !== "running") return;
   say("Archiving the current WAL file first.");
   for (const { stanza } of plan.scopes) {
-    const { exitCode, stderr } = await container.exec(["backup", "flush", stanza]);
-    if (exitCode !== 0) say(`The latest commits could not be archived: ${stderr.trim()}`);
+    const { exitCode, stderr } = await container.exec(["timeout", "120", "backup", "flush", stanza]);
+    if (exitCode !== 0) say(`The latest commits could not be archived: ${stderr.trim() || "timed out after 120 s"}`);
   }
 }
