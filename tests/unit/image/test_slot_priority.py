@@ -16,7 +16,7 @@ class Priority(unittest.TestCase):
         with mock.patch.object(slot_priority.time, "monotonic", return_value=0) as now:
             node = slot_priority.SlotPriority(patroni)
             for now.return_value, name in moments:
-                cluster = mock.Mock(leader=name and mock.Mock())
+                cluster = mock.Mock(config=None, leader=name and mock.Mock())
                 if name:
                     cluster.leader.name = name
                 node.update(cluster)
