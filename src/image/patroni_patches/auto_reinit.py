@@ -2,6 +2,7 @@
 
 import contextlib
 import logging
+import os
 import re
 import select
 from collections.abc import Callable
@@ -10,9 +11,11 @@ from typing import Any
 import psycopg2
 from local_server import children
 from patching import expect, wrap
+from promotion import newest_timeline
 from psycopg2 import extras
 from upstream_member import upstream_member
-from wal import SEGMENT, as_lsn, segment
+from wal import SEGMENT, as_lsn, position, segment
+from wal_directory import WAL, local_history
 
 logger = logging.getLogger(__name__)
 
@@ -20,6 +23,12 @@ logger = logging.getLogger(__name__)
 WAITS_AT = """select greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn())::text from pg_stat_activity
     where backend_type = 'startup' and wait_event in ('RecoveryRetrieveRetryInterval', 'RecoveryWalStream')"""
 UNDEFINED_FILE = "58P01"
+
+
+def timeline_after(timeline: int | None, lsn: str) -> int | None:
+    """A standby that has replayed exactly to the end of its timeline waits for the next one. One that is past that end has diverged."""
+    history = local_history(newest_timeline(os.listdir(WAL)))
+    return history.timeline_until(position(lsn) + 1) if history.timeline_until(position(lsn)) == timeline else timeline
 
 
 class AutoReinit:
@@ -56,7 +65,9 @@ class AutoReinit:
         """The timeline and LSN that the standby waits for; empty while it replays. A rewound server accepts no connections until it has
         that WAL, so its process title is read instead."""
         if self.server.state == "running":
-            return [(self.server.get_replica_timeline(), lsn) for (lsn,) in self.server.query(WAITS_AT)]
+            return [
+                (timeline_after(self.server.get_replica_timeline(), lsn), lsn) for (lsn,) in self.server.query(WAITS_AT)
+            ]
         return [
             (int(file[1][:8], 16), as_lsn(segment(file[1]) * SEGMENT))
             for process, title in children(self.server.is_running())
