@@ -1,5 +1,5 @@
 import pg from "pg";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import type { Top } from "../../../src/health/top/readTop.ts";
 import { loadInBrowser } from "../../support/browser.ts";
 import { freePorts, startCluster, type TestCluster } from "../../support/cluster.ts";
@@ -131,6 +131,20 @@ test("a tuned node with full buffers and 60 sorting sessions is not killed for m
   }
   await pool.end();
   await expect(query(url, greedy)).rejects.toMatchObject({ code: "53200" });
+});
+
+test("parallel index builds, hash joins and vacuum fit into the derived shmSize", async () => {
+  const parallel = "set min_parallel_table_scan_size = 0; set parallel_setup_cost = 0; set parallel_tuple_cost = 0";
+  await asApplication("create table wide as select id, md5(id::text) from generate_series(1, 500000) id");
+  const client = new pg.Client(await cluster.connectionString());
+  await client.connect();
+  onTestFinished(() => client.end());
+  await client.query(`${parallel}; analyze wide`);
+  const { rows } = await client.query("explain analyze select count(a.id + b.id) from wide a join wide b using (md5)");
+  expect(JSON.stringify(rows)).toContain("Parallel Hash");
+  await client.query("create index on wide (id); create index on wide (md5); delete from wide where id % 2 = 0");
+  await client.query("vacuum (parallel 2) wide");
+  await client.query("drop table wide");
 });
 
 test("a tuned cluster's backup is restored, and tuning can be turned off again", async () => {
