@@ -165,7 +165,7 @@ select json_build_object(
   'baseBackup', pg_read_file('${paths.dataVolume}/clone.json', true)::json,
   'diverged', ${jsonRows(`
     select directory, (report ->> 'transactions')::int as transactions, report ->> 'last' as last,
-        report ->> 'timeline' = any(string_to_array(coalesce(pg_read_file('forced_failovers', true), ''), chr(10))) as forced
+        (report ->> 'forced')::bool is true or report ->> 'timeline' = any(string_to_array(coalesce(pg_read_file('forced_failovers', true), ''), chr(10))) as forced
       from pg_ls_dir('${paths.dataVolume}') as found(directory),
         lateral (select pg_read_file(format('${paths.dataVolume}/%s/diverged.json', directory), true)::json) as file(report)
       where directory like 'diverged-%'`)},

@@ -20,6 +20,7 @@ from typing import NoReturn
 import tablespaces
 from files import read_text, write_text
 from programs import KEEPALIVES, NO_TIMEOUTS, execute, run
+from site_topology import topology
 from wal import ARCHIVE_SLOT, MESSAGE_PREFIX, SEGMENT, as_lsn, is_wal_file, position, segment
 from wal_directory import FORCED_FAILOVERS
 
@@ -41,9 +42,10 @@ def main() -> None:
     if divergence is None:
         return finish(subprocess.run(["pg_rewind", *arguments]))
     commits = commits_after(data, *divergence)
+    forced = commits != [] and (is_on_other_site() or was_forced(divergence[0]))
     # If the rewind fails, Patroni deletes the data directory. So data whose WAL cannot be examined is set aside too.
-    if commits is None or commits and (was_forced(divergence[0]) or not waited_for_standby(data, commits[0])):
-        set_aside(data, *divergence, commits or [])
+    if commits is None or commits and (forced is not False or not waited_for_standby(data, commits[0])):
+        set_aside(data, *divergence, commits or [], forced)
     finish(rewind(data, slot_to_keep(data, divergence[1])))
 
 
@@ -127,11 +129,17 @@ def commits_after(data: str, timeline: int, lsn: str) -> list[datetime.datetime]
     return sorted(commits.values())
 
 
-def was_forced(timeline: int) -> bool:
-    """Whether a manual failover ended this timeline. The new primary may then lack acknowledged commits that other standbys had. True if
+def is_on_other_site() -> bool:
+    """Whether the new primary is on the other site, for which no commit has waited."""
+    words = " ".join(arguments).split()
+    return any(f"host={address}" in words for address in topology().remote_addresses)
+
+
+def was_forced(timeline: int) -> bool | None:
+    """Whether a manual failover ended this timeline. The new primary may then lack acknowledged commits that other standbys had. None if
     the new primary cannot be queried."""
     result = query_source(f"select convert_from(pg_read_binary_file('{FORCED_FAILOVERS}', 0, 1000000, true), 'UTF8')")
-    return result.returncode != 0 or str(timeline) in result.stdout.split()
+    return str(timeline) in result.stdout.split() if result.returncode == 0 else None
 
 
 def waited_for_standby(data: str, first: datetime.datetime) -> bool:
@@ -144,11 +152,17 @@ def waited_for_standby(data: str, first: datetime.datetime) -> bool:
     return names is not None and os.stat(path).st_mtime < first.timestamp()
 
 
-def set_aside(data: str, timeline: int, lsn: str, commits: list[datetime.datetime]) -> NoReturn:
+def set_aside(data: str, timeline: int, lsn: str, commits: list[datetime.datetime], forced: bool | None) -> NoReturn:
     now = datetime.datetime.now(datetime.UTC)
     kept = f"{os.path.dirname(data)}/diverged-{now:%Y%m%dT%H%M%SZ}"
     last = commits[-1] if commits else now
-    report = {"timeline": timeline, "lsn": lsn, "transactions": len(commits), "last": last.isoformat()}
+    report = {
+        "timeline": timeline,
+        "lsn": lsn,
+        "transactions": len(commits),
+        "last": last.isoformat(),
+        "forced": forced,
+    }
     write_text(f"{data}/diverged.json", json.dumps(report))
     os.rename(data, kept)
     tablespaces.move_into_data(kept)

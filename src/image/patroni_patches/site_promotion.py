@@ -20,7 +20,6 @@ from site_link import SiteLink, parse_report
 from site_rule import Report
 from site_topology import topology
 from wal import position
-from wal_directory import FORCED_FAILOVERS
 
 HANDOVER = "switchover to the other site"
 # Seconds after which a switchover is cancelled: without a reply of the other site, and in all. PostgreSQL pads its last WAL file at
@@ -96,8 +95,6 @@ class SitePromotion:
         sites = topology()
         if self.is_forced:
             self.is_forced = False
-            with open(f"{self.server.data_dir}/{FORCED_FAILOVERS}", "a", encoding="utf-8") as file:
-                file.write(f"{self.server.get_replica_timeline()}\n")
             # The other site may be running, and use the next timelines for failovers of its own.
             folder = f"{self.server.data_dir}/pg_wal"
             reserve(folder, newest_timeline(os.listdir(folder)) + SKIPPED_TIMELINES * (1 + sites.is_first_site))

@@ -89,7 +89,6 @@ test("the guide's commands promote the standby site without Pulumi's state; the 
   for (const node of east) await expect.poll(() => idsOn(node), eventually).toEqual([1, 2, 4]);
   await sites.whole();
   expect(await status()).toMatch(/diverged: pg-2: 1 transaction/);
-  for (const node of east) await cluster.shell(node, "rm -r /var/lib/postgresql/diverged-*");
   await cluster.paste(commandsUnder("When the lost site returns", cluster)[0]!);
 });
 
