@@ -64,9 +64,12 @@ test("the bloat estimate is what a rewrite frees, and a fillfactor is not bloat"
   expect(largestTables.slice(0, 2).map(({ table }) => table)).toEqual(["public.sparse", "public.bloated"]);
   expect(bloatedTables.map(({ table }) => table)).toEqual(["public.bloated"]);
   await asApplication("create table compact as table bloated");
-  const after = (await top()).largestTables.find(({ table }) => table === "public.compact")!;
+  // Not the file's size: a bulk load extends the file by up to 64 pages at once.
+  const [used] = (await asApplication("select (max(ctid)::text::point)[0] + 1 as pages from compact")) as [
+    { pages: number },
+  ];
   const { tableBytes, bloatBytes } = bloatedTables[0]!;
-  expect(bloatBytes! / (tableBytes - after.tableBytes)).toBeCloseTo(1, 1);
+  expect(bloatBytes! / (tableBytes - used.pages * 8192)).toBeCloseTo(1, 1);
 });
 
 test("`top` shows a lock queue without joining it, and its command ends the blocker", async () => {
