@@ -13,6 +13,7 @@ import { booleanSchema, text, wholeNumber } from "../../model/keys/schemas.ts";
 import type { Section, Values } from "../../model/keys/section.ts";
 import { paths } from "../../model/paths.ts";
 import { defaultVersion, otherVersionOf, versionOf } from "../../model/postgres/versions.ts";
+import { siteOf } from "../../model/sites.ts";
 import { commandName } from "../../util/commandLine.ts";
 import { renderArchiving, renderRepository, renderSchedule, renderSecrets, renderServers } from "./pgbackrest.ts";
 
@@ -153,6 +154,7 @@ export const backups: Feature = {
     const { backups, nodes, scopes } = plan;
     const stanzas = Object.fromEntries(scopes.map(({ name, stanza }) => [name, stanza]));
     const scopesByContainer = Map.groupBy(scopes, ({ name }) => backupContainerFor(plan, name));
+    const remote = nodes.filter((node) => siteOf(plan, node) !== siteOf(plan, backups ?? {})).map(({ name }) => name);
     const ca = backups?.repository.s3?.ca;
     return {
       // Nodes always get this file, so that backups can be turned on without a restart.
@@ -161,7 +163,7 @@ export const backups: Feature = {
       ),
       ...(backups && {
         "backup/pgbackrest.conf": renderRepository(backups),
-        "backup/conf.d/servers.conf": renderServers(nodes, stanzas, at),
+        "backup/conf.d/servers.conf": renderServers(nodes, stanzas, at, remote),
         ...Object.fromEntries(
           [...scopesByContainer].map(([container, ownScopes]) => {
             const file = container === "backup" ? "schedule.json" : `schedule-${container}.json`;

@@ -103,13 +103,16 @@ export function renderSecrets(passphrase: string | undefined, s3SecretKey: strin
   });
 }
 
-/** Lists the nodes of each stanza. pgBackRest finds the primary among them. */
+/** Lists the nodes of each stanza. pgBackRest finds the primary among them, and copies from the first standby, so `remote` ones come last. */
 export function renderServers(
   nodes: readonly { readonly name: string; readonly scope: string }[],
   stanzas: Readonly<Record<string, string>>,
   at: (name: string, service: Service) => Address,
+  remote: readonly string[] = [],
 ): string {
-  const sorted = nodes.toSorted((a, b) => (a.name < b.name ? -1 : 1));
+  const sorted = nodes.toSorted(
+    (a, b) => Number(remote.includes(a.name)) - Number(remote.includes(b.name)) || (a.name < b.name ? -1 : 1),
+  );
   const server = (name: string, prefix: string) => ({
     ...address(prefix, at(name, "archive")),
     [`${prefix}-host-type`]: "tls",
