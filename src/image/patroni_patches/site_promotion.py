@@ -9,12 +9,12 @@ import time
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from local_server import signal_archiver
+from local_server import signal_archiver, wait_for_exit
 from patching import add_endpoint, add_json_endpoint, wrap
 from patroni import psycopg
 from patroni.api import RestApiHandler
 from patroni.exceptions import PatroniException
-from primary_shutdown import stop_archiver, stop_senders
+from primary_shutdown import CONFIRM_TIMEOUT
 from promotion import SKIPPED_TIMELINES, newest_timeline, reserve
 from site_link import SiteLink, parse_report
 from site_rule import Report
@@ -143,9 +143,10 @@ class SitePromotion:
 
         def release(*_positions: Any) -> None:
             if not errors:
-                threading.Thread(target=stop_archiver, args=(postmaster,), daemon=True).start()
                 errors.append(self.release_role(to))
-                stop_senders(postmaster, True)
+                # The shutdown checkpoint is written. Only the archiver, or a WAL sender with a broken link, may still be running.
+                for each in wait_for_exit([postmaster] if postmaster else [], CONFIRM_TIMEOUT):
+                    each.signal_stop("immediate")
 
         signal_archiver(postmaster, signal.SIGTERM)
         drain = lambda: self.ha.notify_mpp_coordinator("before_demote")
