@@ -178,6 +178,7 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
     unit: "",
     targets: Object.entries({ reads: 0.65, writes: 0.8 }).flatMap(([what, throughProxy]) => [
       { of: `direct, ${what}`, over: `tuned by hand, ${what}`, atLeast: 0.97 },
+      { of: `directPort, ${what}`, over: `direct, ${what}`, atLeast: 0.97 },
       { of: `port, ${what}`, over: `direct, ${what}`, atLeast: throughProxy },
       { of: `pool, ${what}`, over: `direct, ${what}`, atLeast: 0.6 },
     ]),

@@ -1,4 +1,5 @@
 import { cpus } from "node:os";
+import { engineAt } from "../../src/docker/engine.ts";
 import { JobContainer } from "../../src/docker/job.ts";
 import { freePorts, type StackConfig, startCluster, type TestCluster } from "../../tests/support/cluster.ts";
 import type { Run } from "./run.ts";
@@ -33,16 +34,24 @@ export async function throughputContestants(resources: AsyncDisposableStack): Pr
     return resources.use(await startCluster("quorum", { ...common, ...config }));
   };
   const manual = await start({ parameters: tunedByHand, pooling: { port: await freePorts(), resetSession: true } });
-  const ours = await start({ tuning: "auto", pooling: { port: await freePorts() } });
+  // At any address but 127.0.0.1, the kernel forwards a published port, as it does for clients on other machines.
+  const gateway: string = (await engineAt().getNetwork("bridge").inspect()).IPAM!.Config![0]!.Gateway!;
+  const nodes = [
+    { name: "pg-1", directPort: await freePorts() },
+    { name: "pg-2", directPort: await freePorts() },
+  ];
+  const ours = await start({ tuning: "auto", nodes, publishAddress: gateway, pooling: { port: await freePorts() } });
+  const primary = await ours.primary();
   const inNetwork = async (cluster: TestCluster, name: string, port = 5432): Promise<Route> => {
     const { NetworkSettings } = (await cluster.container(name).inspect())!;
     return { cluster, host: NetworkSettings.Networks[cluster.name]!.IPAddress, port };
   };
   const routes = {
     "tuned by hand": await inNetwork(manual, await manual.primary()),
-    direct: await inNetwork(ours, await ours.primary()),
+    direct: await inNetwork(ours, primary),
+    directPort: { cluster: ours, host: gateway, port: nodes.find(({ name }) => name === primary)!.directPort },
     port: await inNetwork(ours, "proxy"),
-    "port on 127.0.0.1": { cluster: ours, host: "127.0.0.1", port: ours.plan.port },
+    "port on 127.0.0.1": { cluster: manual, host: "127.0.0.1", port: manual.plan.port },
     readOnlyPort: { ...(await inNetwork(ours, "proxy", 5433)), readsOnly: true },
     pool: await inNetwork(ours, "pool", 6432),
     "pool with resetSession": await inNetwork(manual, "pool", 6432),
