@@ -120,6 +120,22 @@ groups:
           summary: "{{ $labels.cluster }}: {{ $labels.instance }} on the standby site has not heard from the primary site for {{ $value | humanizeDuration }}"
           description: "for details and a remedy: npm run status -- --stack {{ $labels.cluster }}"
           runbook_url: '{{ or $externalLabels.postgres_cluster_docs "docs/" }}runbooks/alerts.md#postgressitedisconnected'
+      - alert: PostgresSiteLag
+        expr: postgres_cluster_standby_site_lag_seconds > 60
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.cluster }}: the standby site is {{ $value | humanizeDuration }} behind {{ $labels.instance }}"
+          description: after a bulk load, that site catches up by itself; otherwise check its hosts, and the bandwidth between the sites
+          runbook_url: '{{ or $externalLabels.postgres_cluster_docs "docs/" }}runbooks/alerts.md#postgressitelag'
+      - alert: PostgresSiteLagBytes
+        expr: postgres_cluster_standby_site_lag_bytes > 1000000000
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.cluster }}: the standby site is {{ $value | humanize }}B of WAL behind {{ $labels.instance }}"
+          description: after a bulk load, that site catches up by itself; otherwise check its hosts, and the bandwidth between the sites
+          runbook_url: '{{ or $externalLabels.postgres_cluster_docs "docs/" }}runbooks/alerts.md#postgressitelagbytes'
       - alert: PostgresStandbyMissing
         expr: postgres_cluster_standbys_missing > 0
         for: 60s

@@ -66,6 +66,9 @@ const widenSequence =
 
 const inspectReplay = `to see what replay waits for: \`{psql} -d postgres -c "select wait_event_type, wait_event from pg_stat_activity where backend_type = 'startup'"\``;
 
+const inspectSiteLink =
+  "after a bulk load, that site catches up by itself; otherwise check its hosts, and the bandwidth between the sites";
+
 /** The remedy when the pooler uses too many server connections. */
 export const reducePoolSize = "lower `pooling.size`, which applies per role and database";
 
@@ -176,6 +179,20 @@ const warnings: Rules = {
     metric: "primary_site_silent_seconds",
     above: 30,
     says: "{instance} on the standby site has not heard from the primary site for {value}",
+  },
+  PostgresSiteLag: {
+    check: "site",
+    metric: "standby_site_lag_seconds",
+    above: minuteSeconds,
+    says: "the standby site is {value} behind {instance}",
+    remedy: inspectSiteLink,
+  },
+  PostgresSiteLagBytes: {
+    check: "site",
+    metric: "standby_site_lag_bytes",
+    above: 1e9,
+    says: "the standby site is {value} of WAL behind {instance}",
+    remedy: inspectSiteLink,
   },
   PostgresStandbyMissing: {
     check: "replication",

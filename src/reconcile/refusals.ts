@@ -7,7 +7,7 @@ import { findDataLoss, findDiskShortage } from "../cluster/nodes/volumes.ts";
 import { imageOf } from "../docker/buildImage.ts";
 import { checkExtensionRemoval } from "../features/databases/extensionsInUse.ts";
 import { checkLocaleChange } from "../features/databases/localeEdits.ts";
-import { checkSiteRemoval } from "../features/sites/preflight.ts";
+import { checkSiteLink, checkSiteRemoval } from "../features/sites/preflight.ts";
 import type { Changes, Declared } from "../model/change.ts";
 import type { ClusterPlan } from "../model/clusterPlan.ts";
 import { Connections } from "../postgres/connections.ts";
@@ -28,6 +28,7 @@ export async function checkEditPreconditions(
   await using connections = new Connections();
   const refusal =
     (await checkSiteRemoval(applied.plan, plan)) ||
+    (await checkSiteLink(applied.plan, plan, changes, imageOf(spec).name)) ||
     (await findUnvalidatedSettings(applied.plan, connections)) ||
     (await findStalledUpdate(plan, imageOf(spec).name)) ||
     (await checkExtensionRemoval(applied, spec, connections)) ||

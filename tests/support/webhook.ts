@@ -1,6 +1,8 @@
+import { spawn } from "node:child_process";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import Docker from "dockerode";
+import type { Hosts } from "./hosts.ts";
 
 interface Message {
   readonly cluster: string;
@@ -41,4 +43,23 @@ export class Webhook implements Disposable {
   [Symbol.dispose](): void {
     this.server.close();
   }
+}
+
+/** A webhook in the network of simulated hosts. `reasons` returns those of each notification so far. */
+export function startWebhookOutside(hosts: Hosts) {
+  const serve = `require("http").createServer((request, answer) =>
+    request.on("end", () => answer.end(() => console.log())).pipe(process.stdout, { end: false })).listen(8080)`;
+  const [command, ...args] = [...hosts.fromOutside, process.execPath, "--eval", serve];
+  const server = spawn(command!, args, { stdio: ["ignore", "pipe", "inherit"] });
+  let received = "";
+  server.stdout.on("data", (text) => (received += text));
+  return {
+    url: `http://${hosts.address(250)}:8080`,
+    reasons: (): string[][] =>
+      received
+        .split("\n")
+        .slice(0, -1)
+        .map((line) => JSON.parse(line).reasons),
+    [Symbol.dispose]: () => void server.kill(),
+  };
 }

@@ -1,7 +1,10 @@
+import { containerOf } from "../../docker/clusterContainers.ts";
+import { imageNameOf } from "../../docker/images.ts";
+import type { Changes, Cost } from "../../model/change.ts";
 import type { ClusterPlan } from "../../model/clusterPlan.ts";
 import { hasTwoSites, siteOf } from "../../model/sites.ts";
 import { commandLine } from "../../util/commandLine.ts";
-import { readSiteReports } from "./reports.ts";
+import { maxSilenceSeconds, readSiteReports } from "./reports.ts";
 
 /** Returns a refusal if an edit keeps the nodes of one site only, and that site is not known to be primary. */
 export async function checkSiteRemoval(applied: ClusterPlan, plan: ClusterPlan): Promise<string | undefined> {
@@ -13,4 +16,28 @@ export async function checkSiteRemoval(applied: ClusterPlan, plan: ClusterPlan):
   if ((await readSiteReports(applied, kept)).some(({ is_writable }) => is_writable)) return undefined;
   return `This edit keeps only site ${siteOf(applied, kept[0]!)}, which does not accept writes. Undo the edit, and first: ${commandLine("switchover")} --stack ${plan.stack} --to ${kept[0]!.name}
 If the other site is lost, use \`failover\` instead.`;
+}
+
+const rollingCosts: readonly Cost[] = ["replace", "restart", "restartTwice", "primaryFirst"];
+
+/**
+ * Returns a refusal if an edit restarts nodes while the link is broken: each restart would wait for the standby site to stream. An edit
+ * of addresses or ports passes, because it may be the repair.
+ */
+export async function checkSiteLink(
+  applied: ClusterPlan,
+  plan: ClusterPlan,
+  { list }: Changes,
+  image: string,
+): Promise<string | undefined> {
+  if (!hasTwoSites(applied) || applied.files["sites.json"] !== plan.files["sites.json"]) return undefined;
+  const reports = await readSiteReports(applied);
+  const standbys = reports.filter(({ is_standby }) => is_standby);
+  const primary = reports.find(({ is_writable }) => is_writable);
+  if (!primary || !standbys[0] || standbys.some(({ silence }) => silence < maxSilenceSeconds)) return undefined;
+  const isRolling =
+    list.some(({ cost }) => rollingCosts.includes(cost)) ||
+    (await imageNameOf(containerOf(applied, primary.node))) !== image;
+  if (!isRolling) return undefined;
+  return `This edit restarts nodes, but site ${standbys[0].site} has not heard from site ${primary.site} for ${Math.round(standbys[0].silence)} s. Repair the link between the sites, and run \`up\` again.`;
 }

@@ -4,6 +4,9 @@ import { siteOf } from "../../model/sites.ts";
 import { requestPatroni } from "../../postgres/patroni.ts";
 import { UserError } from "../../util/userError.ts";
 
+/** As `MAX_SILENCE` in the image's site_link.py. */
+export const maxSilenceSeconds = 10;
+
 /** A node's view of its site (`GET /site`). image/patroni_patches/site_rule.py explains the terms. */
 export interface SiteReport {
   readonly node: string;

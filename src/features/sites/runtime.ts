@@ -6,7 +6,7 @@ import { hasTwoSites, siteOf, sitesOf } from "../../model/sites.ts";
 import { type Evidence, serverOf } from "../../observe/evidence.ts";
 import { formatBytes } from "../../util/units.ts";
 import { bestCandidate, takeoverCommand } from "./failover.ts";
-import { readSiteReports, type SiteReport } from "./reports.ts";
+import { maxSilenceSeconds, readSiteReports, type SiteReport } from "./reports.ts";
 
 declare module "../../observe/evidence.ts" {
   interface Evidence {
@@ -14,9 +14,6 @@ declare module "../../observe/evidence.ts" {
     readonly sites?: { readonly reports: readonly SiteReport[]; readonly stateSite: string | undefined };
   }
 }
-
-/** As `MAX_SILENCE` in the image's site_link.py. */
-const maxSilenceSeconds = 10;
 
 export const sites: RuntimeFeature = {
   observe: async (plan) =>

@@ -67,6 +67,8 @@ class MetricsEndpoint:
             found.append(Metric("unknown_seconds", now - self.collected_at.setdefault(part, now), {"part": part}))
         if self.patroni.ha.is_standby_cluster():
             found.append(Metric("primary_site_silent_seconds", self.site_link.silence()))
+        elif lag := self.site_link.lag.seconds_and_bytes:
+            found += [Metric("standby_site_lag_seconds", lag[0]), Metric("standby_site_lag_bytes", lag[1])]
         return [*found, Metric("memory_kills_recent", self.recent_kills(found))]
 
     def recent_kills(self, found: list[Metric]) -> float:

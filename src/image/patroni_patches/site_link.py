@@ -17,6 +17,7 @@ import certificate
 import site_rule as rule
 from patroni import psycopg
 from patroni.exceptions import PatroniException
+from site_lag import SiteLag
 from site_rule import Knowledge, Report
 from site_topology import Node, topology
 
@@ -52,6 +53,7 @@ class SiteLink:
         self.reached_at = float("-inf")  # when an exchange last reached a host of the other site
         self.heard_at = time.monotonic()  # when the leader of the primary site last reported to this node
         self.primary_position = 0
+        self.lag = SiteLag()
         self.lock, self.known_lock = threading.RLock(), threading.Lock()
         self.due = threading.Event()
 
@@ -176,6 +178,8 @@ class SiteLink:
 
     def step(self) -> None:
         cluster, remote = self.ha.cluster, topology().remote
+        if not remote or self.server.role != "primary":
+            self.lag = SiteLag()
         if not remote or not cluster:
             return
         if self.ha.is_standby_cluster():
@@ -183,11 +187,16 @@ class SiteLink:
         else:
             is_sender = self.ha.is_leader() or cluster.is_unlocked() and self.server.data_directory_empty()
         if is_sender:
-            results = self.exchange(remote, self.report(cluster))
+            own = self.report(cluster)
+            results = self.exchange(remote, own)
             self.replies = {name: each for name, each in results.items() if each}
             self.note(has_asked=True)
             if results:
                 self.reached_at = time.monotonic()
+            if own.is_writable:
+                # A node that awaits its rewind may report a position beyond the primary's.
+                replayed = [min(each.position, own.position) for each in self.replies.values() if each.is_standby]
+                self.lag.update(own.position, replayed, time.monotonic())
 
     def run(self) -> None:
         while True:

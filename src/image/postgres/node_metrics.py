@@ -15,6 +15,8 @@ PACKAGES = f"{HOME}/packages.json"
 
 NODE_HELP = {
     "unknown_seconds": "Seconds for which a group of metrics could not be collected, although the node responds.",
+    "standby_site_lag_seconds": "On the primary: age of the oldest WAL that the standby site is not known to have replayed.",
+    "standby_site_lag_bytes": "On the primary: WAL that the standby site is not known to have replayed.",
     "primary_site_silent_seconds": "On the standby site: seconds since the primary site last reported to this node.",
     "sessions": "Client sessions by state, without the cluster's own.",
     "connections_used_ratio": "Fraction of the connections available to clients that is in use.",

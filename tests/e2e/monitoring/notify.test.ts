@@ -1,11 +1,10 @@
-import { spawn } from "node:child_process";
 import { setTimeout as delay } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Status } from "../../../src/health/status.ts";
 import { startCluster, type TestCluster } from "../../support/cluster.ts";
 import { ClusterOnHosts } from "../../support/clusterOnHosts.ts";
 import { until } from "../../support/until.ts";
-import { Webhook } from "../../support/webhook.ts";
+import { startWebhookOutside, Webhook } from "../../support/webhook.ts";
 
 describe("on one host", () => {
   let webhook: Webhook;
@@ -69,26 +68,16 @@ test("a fault that only one of several hosts can observe is reported, exactly on
 }, async () => {
   await using spread = await ClusterOnHosts.start(3, 2);
   const { hosts, cluster } = spread;
-  const serve = `require("http").createServer((request, answer) =>
-    request.on("end", () => answer.end(() => console.log())).pipe(process.stdout, { end: false })).listen(8080)`;
-  const [command, ...args] = [...hosts.fromOutside, process.execPath, "--eval", serve];
-  using webhook = spawn(command!, args, { stdio: ["ignore", "pipe", "inherit"] });
-  let received = "";
-  webhook.stdout.on("data", (text) => (received += text));
-  const notifiedReasons = () =>
-    received
-      .split("\n")
-      .slice(0, -1)
-      .map((line) => JSON.parse(line).reasons);
+  using webhook = startWebhookOutside(hosts);
   const expectNotified = (...reasons: string[][]) =>
-    expect.poll(notifiedReasons, { timeout: 180_000 }).toEqual(reasons);
-  cluster.configure({ notify: { url: `http://${hosts.address(250)}:8080` } });
+    expect.poll(webhook.reasons, { timeout: 180_000 }).toEqual(reasons);
+  cluster.configure({ notify: { url: webhook.url } });
   await cluster.up();
   await expectNotified([]);
   await cluster.container("backup").handle.stop();
   await expectNotified([], ["backup does not answer"]);
   await delay(30_000); // long enough for a host that can't observe the fault to report a false recovery
-  expect(notifiedReasons()).toHaveLength(2);
+  expect(webhook.reasons()).toHaveLength(2);
   await cluster.container("backup").handle.start();
   await expectNotified([], ["backup does not answer"], []);
 });
