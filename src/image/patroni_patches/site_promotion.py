@@ -145,8 +145,8 @@ class SitePromotion:
             if not errors:
                 errors.append(self.release_role(to))
                 # The shutdown checkpoint is written. Only the archiver, or a WAL sender with a broken link, may still be running.
-                for each in wait_for_exit([postmaster] if postmaster else [], CONFIRM_TIMEOUT):
-                    each.signal_stop("immediate")
+                if postmaster and wait_for_exit([postmaster], CONFIRM_TIMEOUT):
+                    postmaster.signal_stop("immediate")
 
         signal_archiver(postmaster, signal.SIGTERM)
         drain = lambda: self.ha.notify_mpp_coordinator("before_demote")
