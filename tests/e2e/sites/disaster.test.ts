@@ -40,6 +40,20 @@ test("`failover` refuses while the primary site answers, even if only the standb
   );
 });
 
+test("`patronictl` can change the standby leader, but cannot promote the standby site", async () => {
+  const members: { Member: string; Role: string }[] = JSON.parse(
+    await cluster.shell("pg-3", "patronictl list -f json"),
+  );
+  const { Member: candidate } = members.find(({ Role }) => Role !== "Standby Leader")!;
+  await cluster.shell("pg-3", `patronictl switchover --force --candidate ${candidate}`);
+  await sites.whole();
+  await cluster.shell("pg-3", "patronictl edit-config --force --set standby_cluster=null");
+  await expect.poll(() => cluster.shell("pg-3", "patronictl show-config"), eventually).toContain("standby_cluster");
+  expect(await sites.whole()).toBe(1);
+  for (const node of west)
+    expect(await cluster.container(node).logTail(1000)).not.toContain("received promote request");
+});
+
 test("without the link, the primary site fails over and drops old WAL; afterwards the standby site is cloned again", async () => {
   sites.link("down");
   await cluster.container("pg-1").handle.kill();
