@@ -5,6 +5,7 @@ import { findUnvalidatedSettings } from "../cluster/nodes/pendingRestart.ts";
 import { findStalledUpdate } from "../cluster/nodes/unfinishedUpdate.ts";
 import { findDataLoss, findDiskShortage } from "../cluster/nodes/volumes.ts";
 import { imageOf } from "../docker/buildImage.ts";
+import { findUnreachableHosts } from "../docker/clusterContainers.ts";
 import { checkExtensionRemoval } from "../features/databases/extensionsInUse.ts";
 import { checkLocaleChange } from "../features/databases/localeEdits.ts";
 import { checkSiteLink, checkSiteRemoval } from "../features/sites/preflight.ts";
@@ -27,6 +28,7 @@ export async function checkEditPreconditions(
   if (tooLittleMemory) return tooLittleMemory;
   await using connections = new Connections();
   const refusal =
+    (await checkMovedContainers(applied.plan, plan)) ||
     (await checkSiteRemoval(applied.plan, plan)) ||
     (await checkSiteLink(applied.plan, plan, changes, imageOf(spec).name)) ||
     (await findUnvalidatedSettings(applied.plan, connections)) ||
@@ -40,4 +42,18 @@ export async function checkEditPreconditions(
   }
   const noDiskSpace = await findDiskShortage(applied.plan, plan);
   return noDiskSpace && `There is ${noDiskSpace}.`;
+}
+
+/** Pulumi skips the resources of a host that is unreachable but still declared, so it would not create them on another host either. */
+async function checkMovedContainers(applied: ClusterPlan, plan: ClusterPlan): Promise<string | undefined> {
+  const moved = applied.containers.filter((old) =>
+    plan.containers.some(({ name, host }) => name === old.name && host !== old.host),
+  );
+  if (moved.length === 0) return undefined;
+  const unreachable = await findUnreachableHosts(plan);
+  const stuck = moved.find(({ host }) => unreachable.has(host));
+  return (
+    stuck &&
+    `${stuck.name} cannot move away from host ${stuck.host}, which does not answer. Start that host, or remove it from \`hosts\` in the same edit; you can add it again later.`
+  );
 }

@@ -32,10 +32,10 @@ test("a notification has the lag of the standby site", async () => {
   cluster.configure({ notify: { url: webhook.url } });
   await cluster.up();
   await expect.poll(webhook.reasons, eventually).toEqual([[], []]); // one from each site
-  for (const node of ["pg-2", "pg-3"]) await cluster.sql(node, "select pg_wal_replay_pause()");
+  for (const node of ["pg-2", "pg-3"]) await cluster.shell(node, "pkill -STOP -f '^postgres: .*startup'");
   await cluster.sql("pg-1", "create table events as select 1 as id", "app");
   await expect.poll(() => webhook.reasons().join(), eventually).toMatch(/the standby site is \d+ \w+ behind pg-1/);
-  for (const node of ["pg-2", "pg-3"]) await cluster.sql(node, "select pg_wal_replay_resume()");
+  for (const node of ["pg-2", "pg-3"]) await cluster.shell(node, "pkill -CONT -f '^postgres: .*startup'");
 });
 
 test("a rolling update is refused until a broken link is repaired", async () => {
@@ -60,7 +60,7 @@ test("a site of three hosts takes the primary role, fails over within itself, an
   await cluster.run("switchover", "--to", "pg-1");
 });
 
-test("after the loss of a site whose ssh does not answer, the other is promoted, and takes over the backups", async () => {
+test("after the loss of a site whose ssh does not answer, the other takes over writes and backups; the lost site is added again", async () => {
   sites.hosts.kill(1);
   await expect.poll(() => webhook.reasons().at(-1), eventually).toContain("no node accepts writes");
   const { hosts } = cluster.plan;
@@ -68,9 +68,14 @@ test("after the loss of a site whose ssh does not answer, the other is promoted,
   await cluster.run("failover", "--to", "pg-3", "--allow-data-loss");
   await cluster.sql("pg-3", "insert into events values (3)", "app");
   cluster.configure({ hosts, backups: { host: "h4" } });
+  await expect(cluster.up()).rejects.toThrow("remove it from `hosts` in the same edit");
+  const nodes = cluster.plan.nodes.map(({ name, host }) => ({ name, host }));
+  cluster.configure({ hosts: hosts.slice(1), nodes: nodes.slice(1) });
   await cluster.up();
   await cluster.run("backup");
   await sites.hosts.boot(1);
+  cluster.configure({ hosts, nodes });
   await cluster.up();
+  expect(await sites.whole()).toBe(3);
   expect(await cluster.sql("pg-1", "table events", "app")).toHaveLength(3);
 });
