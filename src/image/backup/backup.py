@@ -31,7 +31,7 @@ from ownership import claim_repository
 from programs import Failure
 from restore import restore_server
 from restore_test import run_restore_test
-from take_backup import count_backups, flush_wal, forget_stanza, prepare_stanza, take_backup
+from take_backup import count_backups, flush_wal, forget_stanza, prepare_when_unlocked, take_backup
 
 
 def exit_cleanly(_signum: int, _frame: object) -> None:
@@ -70,7 +70,7 @@ def main(command: str = "serve", *arguments: str) -> None:
     elif command == "now":
         kind, stanza = arguments
         with attempt(stanza, log) as log:
-            prepare_stanza(stanza, log)
+            prepare_when_unlocked(stanza, log)
             take_backup(stanza, kind, log)
             run_restore_test(stanza, log)
     elif command == "list":

@@ -157,6 +157,22 @@ def prepare_stanza(stanza: str, log: Log, is_first_run: bool = False) -> None:
         write_state(f"{stanza}.renewed")
 
 
+def prepare_when_unlocked(stanza: str, log: Log) -> None:
+    """Creating a stanza needs the primary's archive lock. An archiver that still connects to a lost backup host holds that lock until
+    pgBackRest's io-timeout, a minute."""
+    deadline, is_waiting = time.monotonic() + 150, False
+    while True:
+        try:
+            return prepare_stanza(stanza, log)
+        except Failure as failure:
+            if "unable to acquire lock" not in str(failure) or time.monotonic() > deadline:
+                raise
+        if not is_waiting:
+            log("waiting for the primary's archiver to release its lock")
+        is_waiting = True
+        time.sleep(1)
+
+
 def has_files(stanza: str) -> bool:
     found = [
         entry
