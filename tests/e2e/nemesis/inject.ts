@@ -1,10 +1,11 @@
+import { globSync, writeFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { ContainerNotRunning, hasStatusCode } from "../../../src/docker/container.ts";
 import type { ClusterOnHosts } from "../../support/clusterOnHosts.ts";
 import type { Fault, FaultKind } from "./schedule.ts";
 
-/** Causes a fault on a host, and returns what ends it. */
-type Inject = (on: ClusterOnHosts, host: number) => Promise<() => Promise<unknown>>;
+/** Causes a fault on a host, and returns what ends it. Undefined if its container is not running. */
+type Inject = (on: ClusterOnHosts, host: number) => Promise<(() => Promise<unknown>) | undefined>;
 
 const others = (host: number) => [(host % 3) + 1, ((host + 1) % 3) + 1] as const;
 
@@ -19,12 +20,16 @@ const partition =
 const outgoing = (host: number) => others(host).map((other) => [host, other] as const);
 const incoming = (host: number) => others(host).map((other) => [other, host] as const);
 
+/** Freezes the cgroup directly. If `docker pause` catches a `docker exec` while it starts, `docker unpause` waits forever. */
 const pause =
   (name: (host: number) => string): Inject =>
   async ({ cluster }, host) => {
-    const { handle } = cluster.container(name(host));
-    await handle.pause();
-    return () => handle.unpause();
+    const { Id } = (await cluster.container(name(host)).inspect())!;
+    const [file] = globSync([`/sys/fs/cgroup/freezer/*/${Id}/freezer.state`, `/sys/fs/cgroup/*/${Id}/cgroup.freeze`]);
+    if (file === undefined) return undefined;
+    const isVersion1 = file.endsWith("freezer.state");
+    writeFileSync(file, isVersion1 ? "FROZEN" : "1");
+    return async () => writeFileSync(file, isVersion1 ? "THAWED" : "0");
   };
 
 const injectors: Readonly<Record<FaultKind, Inject>> = {
