@@ -13,6 +13,7 @@ from collections.abc import Callable
 from typing import Any
 
 from programs import Failure, execute, run
+from reachable_servers import reachable_servers
 
 # pgBackRest's parallelism: low while clients need the processors, full while a user waits for a restore.
 FEW_PROCESSES = f"--process-max={max(1, (os.cpu_count() or 1) // 4)}"
@@ -122,7 +123,8 @@ def pgbackrest(stanza: str, command: str, *options: str, **run_options: Any) -> 
 
     def attempt() -> str:
         try:
-            output = run("pgbackrest", command, f"--stanza={stanza}", *options, **run_options)
+            with reachable_servers(stanza, command) as servers:
+                output = run("pgbackrest", command, f"--stanza={stanza}", *servers, *options, **run_options)
         except Failure as failure:
             raise explain_error(str(failure), failure.output) from failure
         if command == "info":  # `info` succeeds even if it cannot read the repository
