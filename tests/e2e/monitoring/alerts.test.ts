@@ -63,9 +63,9 @@ afterAll(async () => {
 const status = async (): Promise<Status> => JSON.parse((await cluster.try("status", "--json")).stdout);
 
 test("each expression of each alert and panel has a value", { timeout: 120_000 }, async () => {
-  // This cluster has no pooler: see connections/pool.test.ts.
+  // This cluster has no pooler, second site or `serverCertificate`: the tests of those features cover their metrics.
   const sides = rules
-    .filter(({ alert }) => alert !== "PostgresPoolWaits")
+    .filter(({ alert }) => !/^Postgres(PoolWaits|Site|ServerCertificate)/.test(alert))
     .map(({ alert, expr }) => [alert, expr.replace(/ [<>] \S+$/, "")] as const);
   const missing = async () => {
     const found = await Promise.all(
@@ -118,6 +118,11 @@ const simulated: Readonly<Record<string, readonly [series: string, bad: number, 
   PostgresArbiterDown: ["etcd_server_has_leader", 0, 1],
   PostgresPagesDamaged: ["postgres_cluster_checksum_failures", 1, 0],
   PostgresCertificateEnds: ["postgres_cluster_certificate_left_ratio", 0.05, 0.9],
+  PostgresServerCertificateExpires: ["postgres_cluster_server_certificate_left_ratio", 0.05, 0.9],
+  PostgresServerCertificateRejected: ["postgres_cluster_server_certificate_rejected", 1, 0],
+  PostgresSiteDisconnected: ["postgres_cluster_primary_site_silent_seconds", 60, 1],
+  PostgresSiteLag: ["postgres_cluster_standby_site_lag_seconds", 90, 0],
+  PostgresSiteLagBytes: ["postgres_cluster_standby_site_lag_bytes", 2e9, 0],
   PostgresPackagesUnknown: ["postgres_cluster_packages_unasked_seconds", 2_700_000, 60],
   PostgresSequence: ["postgres_cluster_sequence_used_ratio", 0.97, 0.1],
   PostgresSequenceRunsOut: ["postgres_cluster_sequence_used_ratio", 0.97, 0.1],
