@@ -20,6 +20,7 @@ from patching import wrap
 ARCHIVE_TIMEOUT = 2  # seconds for a reachable repository
 SEND_TIMEOUT = 0.5  # seconds for standbys to receive the last WAL
 CONFIRM_TIMEOUT = 2  # seconds for all other WAL readers to confirm it
+EXIT_TIMEOUT = 10  # seconds for the server to exit, once a standby has its last WAL
 
 
 def drain_before_stop(patroni: Any) -> None:
@@ -65,6 +66,7 @@ def release_leader_key_early(patroni: Any) -> None:
             threading.Thread(target=stop_archiver, args=(stopping,), daemon=True).start()
             # An unreachable standby would delay this node's restart as a standby, for which the new primary's commits may wait.
             threading.Thread(target=stop_senders, args=(stopping, True), daemon=True).start()
+            threading.Thread(target=force_exit, args=(stopping,), daemon=True).start()
         return True
 
     def stop_without_cdc_clients(stop: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
@@ -120,3 +122,10 @@ def stop_archiver(server: psutil.Process) -> None:
     """Terminates the archiver after ARCHIVE_TIMEOUT. It still finishes its current file."""
     if wait_for_exit(archivers(server), ARCHIVE_TIMEOUT):
         signal_archiver(server, signal.SIGTERM)
+
+
+def force_exit(server: psutil.Process) -> None:
+    """A terminated WAL sender does not exit while its socket is full. After the shutdown checkpoint, an immediate shutdown loses nothing."""
+    if wait_for_exit([server], EXIT_TIMEOUT):
+        with contextlib.suppress(psutil.NoSuchProcess):
+            server.send_signal(signal.SIGQUIT)

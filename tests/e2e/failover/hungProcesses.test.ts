@@ -67,6 +67,8 @@ stream.consume_stream(lambda _: None)`;
   );
   await commit(primary);
   await handle(first).pause();
+  // Fills the socket to the frozen standby.
+  await cluster.sql(primary, "select pg_logical_emit_message(true, 'test', repeat('x', 20000000))");
   const before = Date.now();
   await cluster.run("switchover", "--to", second);
   await commit(second);
