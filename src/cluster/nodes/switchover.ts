@@ -9,6 +9,7 @@ import { formatBytes } from "../../util/units.ts";
 import { until, untilOrTimeout } from "../../util/until.ts";
 import { UserError } from "../../util/userError.ts";
 import { describeLongTransactions } from "./longTransactions.ts";
+import { disconnectStalledStandbys } from "./stalledStandbys.ts";
 import { describeSwitchoverLosses } from "./unreplicatedData.ts";
 
 /** For a server to flush its dirty buffers: several GB on a slow disk. */
@@ -33,7 +34,13 @@ export async function switchOver(
   await prepareStop(container, primary, say, wait);
   const unblock = (node: string) => unblockReplay(container, node);
   const members = (await membersSeenBy(container)).map(({ name }) => name);
-  const ready = await withConnection(container, (client) => awaitReplayed(client, candidate, say, unblock, members));
+  const ready = await withConnection(container, async (client) => {
+    const node = await awaitReplayed(client, candidate, say, unblock, members);
+    const others = node === undefined ? [] : members.filter((name) => name !== node);
+    for (const name of await disconnectStalledStandbys(client, others))
+      say(`${name} accepts no WAL, and was disconnected`);
+    return node;
+  });
   const answer = await requestPatroni(container, "POST", "/switchover", { leader: primary, candidate: ready });
   if (answer && isSwitchoverRefused(answer, await membersSeenBy(container), primary)) {
     const reasons = parseRefusalReasons(await container.logTail(200));

@@ -70,7 +70,7 @@ stream.consume_stream(lambda _: None)`;
   // Fills the socket to the frozen standby.
   await cluster.sql(primary, "select pg_logical_emit_message(true, 'test', repeat('x', 20000000))");
   const before = Date.now();
-  await cluster.run("switchover", "--to", second);
+  expect((await cluster.run("switchover", "--to", second)).stderr).toContain(`${first} accepts no WAL`);
   await commit(second);
   // Less than wal_sender_timeout. The command itself waits until Patroni has forgotten the frozen standby.
   expect(Date.now() - before).toBeLessThan(45_000);
@@ -93,6 +93,9 @@ test("a process that outlives its postmaster keeps no server from starting", asy
 
 test("maintenance mode keeps no server from starting: neither for an edit, nor after a power cut", async () => {
   await cluster.shell(primary, "patronictl pause --wait");
+  // `--wait` gives up after two seconds.
+  const saved = () => cluster.shell("pg-1", "cat /var/lib/postgresql/data/patroni.dynamic.json");
+  await expect.poll(saved, { timeout: 60_000 }).toContain('"pause": true');
   cluster.configure({ resources: { shmSize: "128MB" } });
   expect((await cluster.up()).stderr).toContain("maintenance mode");
   await cluster.shell(primary, "patronictl pause --wait");
