@@ -1,10 +1,12 @@
 import type { Settings } from "../model/feature.ts";
 import { isMapping } from "../model/keys/faults.ts";
+import { untilOrTimeout } from "../util/until.ts";
 import { UserError } from "../util/userError.ts";
 import type { Patroni } from "./patroni.ts";
 
 async function readConfiguration(patroni: Patroni) {
-  const response = await patroni.requestAny("GET", "/config");
+  // A site that is added with its old data streams before its new etcd has the configuration. Until then, Patroni answers 502.
+  const response = await untilOrTimeout(() => patroni.requestAny("GET", "/config"), { timeout: 30_000, interval: 500 });
   if (response === undefined)
     throw new UserError(`Patroni is not responding on any of ${patroni.scope.nodes.join(", ")}.`);
   const { site, standby_cluster: _, ...settings } = JSON.parse(response.body);
