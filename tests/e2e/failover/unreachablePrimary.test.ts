@@ -57,7 +57,9 @@ const awaitSameRows = () =>
       const query = "select pg_is_in_recovery() standby, count(*)::int, sum(number)::text from near";
       const queries = Promise.all(nodes.map((node) => cluster.sql<{ standby: boolean }>(node, query, "app")));
       const results = await queries.catch((error) => {
-        if (error instanceof ServerUnavailable) return []; // a node is just becoming a standby
+        // A node is just becoming a standby.
+        if (error instanceof ServerUnavailable || /Connection terminated|terminating connection/.test(error.message))
+          return [];
         throw error;
       });
       const rows = new Set(results.map(([row]) => JSON.stringify({ ...row, standby: undefined })));
