@@ -1,25 +1,24 @@
 import { isDeepStrictEqual } from "node:util";
 import { parse } from "yaml";
-import { prepareStop } from "../cluster/nodes/switchover.ts";
 import {
   readSettingValues,
   type ValidationTarget,
   validateIntermediateSettings,
   validateSettings,
 } from "../cluster/nodes/validateSettings.ts";
-import { describeContainerFailure } from "../docker/logErrors.ts";
 import type { ClusterPlan } from "../model/clusterPlan.ts";
 import { standbyLimits } from "../model/keys/parameters.ts";
 import { parseOnce } from "../observe/evidence.ts";
 import { keepSettings } from "../plan/settings.ts";
 import type { Connections } from "../postgres/connections.ts";
 import { readSettings, writeSettings } from "../postgres/dynamicConfiguration.ts";
-import { isServing, type Member, type Patroni, pendingChanges } from "../postgres/patroni.ts";
+import type { Patroni } from "../postgres/patroni.ts";
 import { say } from "../util/progress.ts";
 import { until } from "../util/until.ts";
 import { UserError } from "../util/userError.ts";
+import { listPendingRestarts, restartPending } from "./rollingRestart.ts";
 
-/** How long a node may take to reload its settings, or to restart and stream again. */
+/** How long a node may take to reload its settings. */
 const timeoutMs = 120_000;
 
 /**
@@ -54,7 +53,7 @@ export async function applySettings(
       each.current = settings;
     }
     await awaitReloaded(patroni, connections, plan.files, new Map([...expected, ...Object.entries(limits)]));
-    await restartPending(patroni);
+    await restartPending(patroni, connections);
   }
 }
 
@@ -142,57 +141,6 @@ async function awaitReloaded(
   );
 }
 
-async function restartPending(patroni: Patroni): Promise<void> {
-  for (;;) {
-    const next = nextToRestart(await listPendingRestarts(patroni));
-    if (next === undefined) return;
-    await restart(patroni, next);
-  }
-}
-
-async function listPendingRestarts(patroni: Patroni): Promise<readonly Member[]> {
-  return ((await patroni.members()) ?? []).filter(({ pending_restart }) => pending_restart);
-}
-
-async function restart(patroni: Patroni, member: Member): Promise<void> {
-  const node = member.name;
-  say(`${node}: restarting to apply ${pendingChanges(member).join(", ")}`);
-  if (member.role === "leader") await prepareStop(patroni.container(node), node, say);
-  const readMember = async () => (await patroni.members())?.find(({ name }) => name === node);
-  // Patroni refuses for about a second while it reloads settings, because it does not know yet that a restart is pending.
-  const { response, notNeeded } = await until(
-    async () => {
-      const response = await patroni.request(node, "POST", "/restart", { restart_pending: true });
-      if (response?.status === 503 && response.body.includes("already in progress")) return undefined;
-      if (response?.status !== 503 || !response.body.includes("conditions are not satisfied")) return { response };
-      return (await readMember())?.pending_restart ? undefined : { response, notNeeded: true };
-    },
-    { timeout: timeoutMs, interval: 200, onTimeout: () => new UserError(`${node}: Patroni refuses to restart it`) },
-  );
-  if (notNeeded) return;
-  const readLogErrors = () => describeContainerFailure(patroni.container(node));
-  // Patroni also reports an error for a restart that merely takes longer than a minute, so the state decides.
-  if (response?.status !== 200 && ((await readMember())?.state ?? "failed").includes("failed")) {
-    throw new UserError(
-      `${node} was not restarted: ${response?.body ?? "Patroni is not responding"}\n${await readLogErrors()}`,
-    );
-  }
-  let state: string | undefined;
-  await until(
-    async () => {
-      const latest = await readMember();
-      state = latest?.state;
-      return (latest && isServing(latest) && !latest.pending_restart) || undefined;
-    },
-    {
-      timeout: timeoutMs,
-      progress: () => state,
-      onTimeout: async () =>
-        new UserError(`${node} has not become ready after its restart: ${state}\n${await readLogErrors()}`),
-    },
-  );
-}
-
 /** Values of `standbyLimits` parameters, such as max_connections, by name and in PostgreSQL's own units. */
 export type Limits = Readonly<Record<string, number>>;
 
@@ -208,17 +156,3 @@ export function limitSteps(running: Limits, declared: Limits): readonly Limits[]
   const goesDown = names.some((name) => declared[name]! < highest[name]!);
   return goesUp && goesDown ? [highest, declared] : [declared];
 }
-
-type Pending = Pick<Member, "role" | "pending_restart_reason">;
-
-/**
- * Chooses the next node to restart. Standbys go first, so that they are ready when the primary restarts. If a limit is lowered, the
- * primary goes first: a standby keeps the higher value until it has replayed the lower one.
- */
-export function nextToRestart<M extends Pending>(pending: readonly M[]): M | undefined {
-  const primary = pending.find(({ role }) => role === "leader");
-  return primary && lowersLimit(primary) ? primary : (pending.find((each) => each !== primary) ?? primary);
-}
-
-const lowersLimit = ({ pending_restart_reason: reason = {} }: Pending) =>
-  standbyLimits.some((name) => name in reason && Number(reason[name]!.new_value) < Number(reason[name]!.old_value));

@@ -122,12 +122,12 @@ export class TestCluster implements AsyncDisposable {
     return this.node([this.main, verb, "--stack", this.name, ...options]);
   }
 
-  /** Like `try`, with a Ctrl-C as soon as the command has written `words` to stderr. */
+  /** Like `try`, with a Ctrl-C as soon as the command has printed `words`. */
   async interrupt(words: string, verb: string, ...options: readonly string[]): Promise<CommandResult> {
     return this.disturb(words, (group) => process.kill(-group, "SIGINT"), verb, ...options);
   }
 
-  /** Like `try`, and calls `action` as soon as the command has written `words` to stderr. */
+  /** Like `try`, and calls `action` as soon as the command has printed `words`. */
   async disturb(
     words: string,
     action: (group: number) => void,
@@ -281,9 +281,9 @@ export class TestCluster implements AsyncDisposable {
     const output = { stdout: "", stderr: "" };
     for (const name of ["stdout", "stderr"] as const) {
       child[name].setEncoding("utf8").on("data", (text: string) => {
-        const wasSeen = at === undefined || output.stderr.includes(at.words);
+        const wasSeen = at === undefined || Object.values(output).some((each) => each.includes(at.words));
         output[name] += text;
-        if (!wasSeen && output.stderr.includes(at.words)) at.action(child.pid!);
+        if (!wasSeen && output[name].includes(at.words)) at.action(child.pid!);
       });
     }
     const [exitCode] = await once(child, "close");

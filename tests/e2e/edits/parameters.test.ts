@@ -50,13 +50,26 @@ describe("parameters", () => {
     for (const node of ["pg-1", "pg-2", "pg-3"]) expect(await setting(node, "max_connections")).toBe("100");
   });
 
+  test("that are lowered reach a lagging standby, which is restarted only after it has replayed the change", async () => {
+    await cluster.sql("pg-2", "select pg_wal_replay_pause()");
+    cluster.configure({ parameters: { max_connections: 90 } });
+    let resumed: Promise<unknown> | undefined;
+    const resume = () => {
+      resumed = cluster.sql("pg-2", "select pg_wal_replay_resume()");
+    };
+    const { exitCode, stdout } = await cluster.disturb("pg-2: waiting for WAL replay", resume, "up", "--yes");
+    expect(exitCode, stdout).toBe(0);
+    expect(await resumed).toHaveLength(1);
+    expect(await setting("pg-2", "max_connections")).toBe("90");
+  });
+
   test("that PostgreSQL refuses never reach the cluster", async () => {
     cluster.configure({ parameters: { shared_preload_libraries: "no_such_library" } });
     const { exitCode, stdout } = await cluster.try("up", "--yes");
     expect(exitCode).not.toBe(0);
     expect(stdout).toMatch(/PostgreSQL refuses[\s\S]*no_such_library/);
     expect(await setting("pg-1", "shared_preload_libraries")).toBe("");
-    cluster.configure({ parameters: undefined });
+    cluster.configure({ parameters: { max_connections: 90 } });
   });
 });
 

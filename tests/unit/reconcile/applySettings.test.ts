@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { type Limits, limitSteps, nextToRestart } from "../../../src/reconcile/applySettings.ts";
+import { type Limits, limitSteps } from "../../../src/reconcile/applySettings.ts";
+import { nextToRestart } from "../../../src/reconcile/rollingRestart.ts";
 
 const names = ["max_connections", "max_worker_processes", "max_locks_per_transaction"];
 const limits = fc.record(Object.fromEntries(names.map((name) => [name, fc.integer({ min: 1, max: 4 })])));
