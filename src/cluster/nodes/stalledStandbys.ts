@@ -2,14 +2,18 @@ import type { Client } from "pg";
 import { untilOrTimeout } from "../../util/until.ts";
 
 /**
- * Disconnects those of `standbys` that accept no WAL for two seconds, and returns their names. A primary cannot begin its shutdown
- * checkpoint while a WAL sender's socket is full, so writes would be down until wal_sender_timeout. A running standby reconnects.
+ * Disconnects the standbys that accept no WAL for two seconds, except the `candidates` for promotion. A primary cannot begin its
+ * shutdown checkpoint while a WAL sender's socket is full, so writes would be down until wal_sender_timeout.
  */
-export async function disconnectStalledStandbys(primary: Client, standbys: readonly string[]): Promise<string[]> {
+export async function disconnectStalledStandbys(
+  primary: Client,
+  candidates: readonly string[],
+  say: (line: string) => void,
+): Promise<void> {
   const readBehind = async () => {
     const query = `select pid, application_name as name, sent_lsn from pg_stat_replication
-      where usename = 'replicator' and application_name = any($1) and sent_lsn < pg_current_wal_flush_lsn()`;
-    return (await primary.query<{ pid: number; name: string; sent_lsn: string }>(query, [standbys])).rows;
+      where usename = 'replicator' and application_name <> all($1) and sent_lsn < pg_current_wal_flush_lsn()`;
+    return (await primary.query<{ pid: number; name: string; sent_lsn: string }>(query, [candidates])).rows;
   };
   let stalled = await readBehind();
   const haveAllAdvanced = async () => {
@@ -19,7 +23,8 @@ export async function disconnectStalledStandbys(primary: Client, standbys: reado
   };
   await untilOrTimeout(haveAllAdvanced, { timeout: 2_000, interval: 100 });
   // After the first signal, the sender may block while it sends the error message.
-  for (const { pid } of stalled)
+  for (const { pid, name } of stalled) {
     await primary.query("select pg_terminate_backend($1, 500) or pg_terminate_backend($1, 2000)", [pid]);
-  return stalled.map(({ name }) => name);
+    say(`${name} accepts no WAL, and was disconnected; that standby reconnects by itself`);
+  }
 }

@@ -36,9 +36,7 @@ export async function switchOver(
   const members = (await membersSeenBy(container)).map(({ name }) => name);
   const ready = await withConnection(container, async (client) => {
     const node = await awaitReplayed(client, candidate, say, unblock, members);
-    const others = node === undefined ? [] : members.filter((name) => name !== node);
-    for (const name of await disconnectStalledStandbys(client, others))
-      say(`${name} accepts no WAL, and was disconnected`);
+    await disconnectStalledStandbys(client, node === undefined ? members : [node], say);
     return node;
   });
   const answer = await requestPatroni(container, "POST", "/switchover", { leader: primary, candidate: ready });

@@ -1,3 +1,4 @@
+import { disconnectStalledStandbys } from "../../cluster/nodes/stalledStandbys.ts";
 import { awaitReplayed, prepareStop } from "../../cluster/nodes/switchover.ts";
 import { containerOf } from "../../docker/clusterContainers.ts";
 import type { ClusterPlan } from "../../model/clusterPlan.ts";
@@ -34,6 +35,7 @@ export async function switchSites(
     );
     await prepareStop(container, primary, say, wait);
     await awaitReplayed(client, to, say, unblock);
+    await disconnectStalledStandbys(client, [to], say);
   });
   await requestSiteChange(plan, primary, "/handover", to);
   say(`${primary}: stopping; ${to} is promoted when it has all WAL`);

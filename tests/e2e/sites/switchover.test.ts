@@ -99,3 +99,21 @@ test("point-in-time recovery replaces the data of both sites", async () => {
   await cluster.run("restore", "--in-place", "--yes", "--to", at);
   for (const { name } of cluster.plan.nodes) expect(await cluster.sql(name, "table events", "app")).toHaveLength(2);
 });
+
+test.each([
+  ["the primary's site", true],
+  ["the other site", false],
+])("a switchover does not wait for a stalled standby of %s", async (_, isAcrossSites) => {
+  const primary = await sites.whole();
+  const [neighbour, remote] = [`pg-${primary % 2 ? primary + 1 : primary - 1}`, primary > 2 ? "pg-1" : "pg-3"];
+  const [stalled, to] = isAcrossSites ? [neighbour, remote] : [remote, neighbour];
+  await cluster.shell(stalled, "pkill -STOP -f '^postgres: .*walreceiver'");
+  try {
+    // Fills the socket to that standby.
+    await onPrimary("select pg_logical_emit_message(false, 'test', repeat('x', 20000000), true)");
+    expect((await cluster.run("switchover", "--to", to)).stderr).toContain(`${stalled} accepts no WAL`);
+  } finally {
+    await cluster.shell(stalled, "pkill -CONT postgres");
+  }
+  expect(`pg-${await sites.whole()}`).toBe(to);
+});
