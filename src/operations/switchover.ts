@@ -38,7 +38,7 @@ export async function switchover({ stack, to, allowDataLoss, wait }: SwitchoverO
   if (primary.name === to) return succeed(`${to} is already the primary.`);
   const container = patroni.container(primary.name);
   if (!allowDataLoss) await refuseLossySwitchover(container, `${stack}${to ? ` --to ${to}` : ""}`);
-  const site = patroni.sites().find(({ scope }) => scope.nodes.includes(primary.name))!;
+  const site = patroni.siteOf(primary.name);
   const candidates = to
     ? [to]
     : members

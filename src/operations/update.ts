@@ -71,7 +71,7 @@ export async function rollOut(
     if (code !== 0) return code;
     const image = (node: string) => imageNameOf(patroni.container(node));
     // Equal images mean that there was nothing to replace.
-    const canSwitchOver = patroni.sites().some(({ scope: { nodes } }) => nodes.includes(primary) && nodes.length > 1);
+    const canSwitchOver = patroni.siteOf(primary).scope.nodes.length > 1;
     if (canSwitchOver && (await image(primary)) !== (await image(standbys[0]!)))
       await switchover({ stack, allowDataLoss });
   }

@@ -97,6 +97,12 @@ export class Patroni {
     return groups.length === 1 ? [this] : groups.map((nodes) => new Patroni(this.plan, { ...this.scope, nodes }));
   }
 
+  siteOf(node: string): Patroni {
+    const site = this.sites().find(({ scope }) => scope.nodes.includes(node));
+    if (!site) throw new Error(`${this.scope.name} has no node ${node}`);
+    return site;
+  }
+
   /** The state of all sites. Where both have a leader, the one that has replaced the other comes first. */
   async view(): Promise<PatroniView | undefined> {
     const views = (await Promise.all(this.sites().map((site) => site.viewOfSite()))).flatMap((each) => each ?? []);

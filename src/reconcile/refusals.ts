@@ -54,6 +54,6 @@ async function checkMovedContainers(applied: ClusterPlan, plan: ClusterPlan): Pr
   const stuck = moved.find(({ host }) => unreachable.has(host));
   return (
     stuck &&
-    `${stuck.name} cannot move away from host ${stuck.host}, which does not answer. Start that host, or remove it from \`hosts\` in the same edit; you can add it again later.`
+    `The container ${stuck.name} cannot move away from host ${stuck.host}, which does not answer. Start that host, or remove it from \`hosts\` in the same edit; you can add it again later.`
   );
 }

@@ -92,10 +92,7 @@ export async function runDrill(
       patroni,
       connectionString,
       primary,
-      standbys: patroni
-        .sites()
-        .find(({ scope }) => scope.nodes.includes(primary))!
-        .scope.nodes.filter((node) => node !== primary),
+      standbys: patroni.siteOf(primary).scope.nodes.filter((node) => node !== primary),
       container: (name) => containerOf(plan, name),
       witness,
       say,

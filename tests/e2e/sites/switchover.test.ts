@@ -108,12 +108,16 @@ test.each([
   const [neighbour, remote] = [`pg-${primary % 2 ? primary + 1 : primary - 1}`, primary > 2 ? "pg-1" : "pg-3"];
   const [stalled, to] = isAcrossSites ? [neighbour, remote] : [remote, neighbour];
   await cluster.shell(stalled, "pkill -STOP -f '^postgres: .*walreceiver'");
-  try {
-    // Fills the socket to that standby.
-    await onPrimary("select pg_logical_emit_message(false, 'test', repeat('x', 20000000), true)");
-    expect((await cluster.run("switchover", "--to", to)).stderr).toContain(`${stalled} accepts no WAL`);
-  } finally {
-    await cluster.shell(stalled, "pkill -CONT postgres");
-  }
+  // Fills the socket to that standby.
+  await onPrimary("select pg_logical_emit_message(false, 'test', repeat('x', 20000000), true)");
+  const resumeAfterPromotion = async () => {
+    try {
+      await expect.poll(() => cluster.primary([to]), { timeout: 90_000, interval: 500 }).toBe(to);
+    } finally {
+      await cluster.shell(stalled, "pkill -CONT postgres");
+    }
+  };
+  const [{ stderr }] = await Promise.all([cluster.run("switchover", "--to", to), resumeAfterPromotion()]);
+  expect(stderr).toContain(`${stalled} accepts no WAL`);
   expect(`pg-${await sites.whole()}`).toBe(to);
 });
