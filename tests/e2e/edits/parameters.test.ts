@@ -51,15 +51,17 @@ describe("parameters", () => {
   });
 
   test("that are lowered reach a lagging standby, which is restarted only after it has replayed the change", async () => {
-    await cluster.sql("pg-2", "select pg_wal_replay_pause()");
+    // Patroni would undo pg_wal_replay_pause().
+    const signalReplay = (signal: string) => cluster.shell("pg-2", `pkill -${signal} -f '^postgres: .*startup'`);
+    await signalReplay("STOP");
     cluster.configure({ parameters: { max_connections: 90 } });
     let resumed: Promise<unknown> | undefined;
     const resume = () => {
-      resumed = cluster.sql("pg-2", "select pg_wal_replay_resume()");
+      resumed = signalReplay("CONT");
     };
     const { exitCode, stdout } = await cluster.disturb("pg-2: waiting for WAL replay", resume, "up", "--yes");
     expect(exitCode, stdout).toBe(0);
-    expect(await resumed).toHaveLength(1);
+    await resumed;
     expect(await setting("pg-2", "max_connections")).toBe("90");
   });
 
