@@ -1,6 +1,10 @@
 import { findPingError } from "../docker/clusterContainers.ts";
 import { engineAt } from "../docker/engine.ts";
+import { nameOnHost } from "../model/addresses.ts";
+import type { ClusterPlan } from "../model/clusterPlan.ts";
+import { shellQuote } from "../util/commandLine.ts";
 import { createProgress } from "../util/progress.ts";
+import { UserError } from "../util/userError.ts";
 import type { Prepared } from "./prepared.ts";
 import { capturePulumi } from "./runPulumi.ts";
 import type { RecordedResource } from "./state.ts";
@@ -24,6 +28,25 @@ export async function findUnreachableProviders(
       return [{ provider: urn.split("::").at(-1)!, urn, urns }];
     });
   return (await Promise.all(perProvider)).flat();
+}
+
+/** Throws a UserError if a host that has no resources yet is unreachable: Pulumi can only skip resources that exist. */
+export async function refuseUnreachableNewHosts(
+  { hosts }: ClusterPlan,
+  resources: readonly RecordedResource[],
+): Promise<void> {
+  const perHost = hosts.map(async (host) => {
+    const { name, docker } = host;
+    if (!docker || resources.some(({ provider }) => provider?.includes(`::${nameOnHost("host", host)}::`))) return [];
+    const error = await findPingError(engineAt(docker));
+    if (error === undefined) return [];
+    const check = docker.startsWith("ssh://")
+      ? `Log in once, to accept the host key. This must then work without a prompt: ssh ${shellQuote(docker.split("/", 3).join("/"))} docker version`
+      : `This must work: docker --host ${shellQuote(docker)} version`;
+    return `Cannot reach the Docker Engine of the new host ${name}: ${error}\n  ${check}`;
+  });
+  const problems = (await Promise.all(perHost)).flat();
+  if (problems.length > 0) throw new UserError([...problems, "Nothing was changed."].join("\n"));
 }
 
 /** Arguments that make Pulumi skip the resources on these hosts, where it would fail. */

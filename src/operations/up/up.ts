@@ -27,7 +27,12 @@ import { refuseRenamedStack } from "../../pulumi/renamedStack.ts";
 import { runPulumi } from "../../pulumi/runPulumi.ts";
 import { diagnoseSecretsFailure } from "../../pulumi/stack.ts";
 import { changesHostsKey, type RecordedResource, readStackState } from "../../pulumi/state.ts";
-import { excludeHostArgs, findUnreachableProviders, removeHostsFromState } from "../../pulumi/unreachableHosts.ts";
+import {
+  excludeHostArgs,
+  findUnreachableProviders,
+  refuseUnreachableNewHosts,
+  removeHostsFromState,
+} from "../../pulumi/unreachableHosts.ts";
 import {
   type AppliedCluster,
   appliedCluster,
@@ -65,6 +70,7 @@ export async function up(options: UpOptions): Promise<number> {
   if (isTakeOver && !(await takeOverOldCluster(run))) return 1;
 
   refuseRenamedStack(run.plan, run.resources);
+  await refuseUnreachableNewHosts(run.plan, run.resources);
   const excludeArgs = await handleUnreachableHosts(run);
   const applied = readLastApplied(run.resources);
   const lost = isTakeOver ? undefined : await checkLostVolumes(applied?.plan, run.plan);

@@ -34,6 +34,7 @@ test.each([
     },
     "a major upgrade does not support",
   ],
+  ["ew", { nodes: ["h0", "h1"].map((host) => ({ name: "pg-1", host })) }, "is declared twice"],
   ["e", { siteFencingSeconds: 30 }, "needs two sites"],
 ])("sites %s with %j are refused", (sites, more, problem) => expect(() => declare(sites, more)).toThrow(problem));
 
