@@ -10,15 +10,19 @@ export async function disconnectStalledStandbys(
   candidates: readonly string[],
   say: (line: string) => void,
 ): Promise<void> {
+  // sent_lsn would advance until the sockets' buffers are full, which can be during the shutdown. pg_basebackup has no replay_lsn.
   const readBehind = async () => {
-    const query = `select pid, application_name as name, sent_lsn from pg_stat_replication
-      where usename = 'replicator' and application_name <> all($1) and sent_lsn < pg_current_wal_flush_lsn()`;
-    return (await primary.query<{ pid: number; name: string; sent_lsn: string }>(query, [candidates])).rows;
+    const query = `select pid, application_name as name, write_lsn from pg_stat_replication
+      where usename = 'replicator' and application_name <> all($1)
+        and replay_lsn is not null and write_lsn < pg_current_wal_flush_lsn()`;
+    return (await primary.query<{ pid: number; name: string; write_lsn: string }>(query, [candidates])).rows;
   };
   let stalled = await readBehind();
   const haveAllAdvanced = async () => {
     const behind = await readBehind();
-    stalled = stalled.filter((old) => behind.some(({ pid, sent_lsn }) => pid === old.pid && sent_lsn === old.sent_lsn));
+    stalled = stalled.filter((old) =>
+      behind.some(({ pid, write_lsn }) => pid === old.pid && write_lsn === old.write_lsn),
+    );
     return stalled.length === 0 || undefined;
   };
   await untilOrTimeout(haveAllAdvanced, { timeout: 2_000, interval: 100 });
