@@ -34,7 +34,7 @@ test.each([
     },
     "a major upgrade does not support",
   ],
-  ["ew", { nodes: ["h0", "h1"].map((host) => ({ name: "pg-1", host })) }, "is declared twice"],
+  ["ew", { nodes: ["h0", "h1"].map((host) => ({ name: "pg-1", host })) }, "is the same as nodes[0].name"],
   ["e", { siteFencingSeconds: 30 }, "needs two sites"],
 ])("sites %s with %j are refused", (sites, more, problem) => expect(() => declare(sites, more)).toThrow(problem));
 
