@@ -25,7 +25,16 @@ export async function drillUpgrade(version: number): Promise<void> {
   };
   await using cluster = await startCluster("quorum", config);
   const declared = cluster.plan;
-  const { stdout } = await cluster.run("drill", "--scenario", "upgrade", "--pooled", "--rate", "50", "--json");
+  const { exitCode, stdout, stderr } = await cluster.try(
+    "drill",
+    "--scenario",
+    "upgrade",
+    "--pooled",
+    "--rate",
+    "50",
+    "--json",
+  );
+  expect(exitCode, `${stdout}\n${stderr}\nThe pooler's log:\n${await cluster.container("pool").logTail(200)}`).toBe(0);
   const { lost, unexpected, errors, leaders }: Account = JSON.parse(stdout).account;
   expect({ lost, unexpected, errors, terms: leaders.length }).toEqual({
     lost: [],
