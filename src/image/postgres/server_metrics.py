@@ -126,6 +126,9 @@ ALWAYS_PRESENT = [
     "import_stands_seconds",
 ]
 
+SUBSCRIBED_DATABASES = """select datname from pg_subscription join pg_database d on d.oid = subdbid
+  where starts_with(subname, 'subscriber_')"""
+
 
 class ServerMetrics:
     """Keeps its connection open: connecting costs ten times as much as the queries."""
@@ -166,7 +169,7 @@ class ServerMetrics:
             cursor, next((each.labels for each in found if each.name == "replay_position"), None)
         )
         errors = next(each.value for each in found if each.name == "copy_errors")
-        found.append(Metric("subscription_copy_fails_seconds", self.copy_errors(errors, time.monotonic())))
+        found.append(Metric("subscription_copy_fails_seconds", self.copy_failure_seconds(cursor, errors)))
         stalled = self.longest_seen("unimported", found)
         found += [Metric("import_stands_seconds", stalled, each.labels) for each in found if each.name == "unimported"]
         zeros = [Metric(name, 0) for name in always if all(each.name != name for each in found)]
@@ -178,6 +181,14 @@ class ServerMetrics:
             commits,
             Metric("subscription_stands_seconds", self.longest_seen("unapplied", found)),
         ]
+
+    def copy_failure_seconds(self, cursor: Any, errors: float) -> float:
+        """Returns to 0 as soon as all tables are copied. The error count alone would show that only when it has stopped rising."""
+        seconds = self.copy_errors(errors, time.monotonic())
+        if seconds and not any(has_uncopied_table(database) for (database,) in fetch(cursor, SUBSCRIBED_DATABASES)):
+            self.copy_errors = RisingCounter(self.copy_errors.pause)
+            return 0
+        return seconds
 
     def blocking_metrics(self, cursor: Any, position: Any) -> list[Metric]:
         """Metrics on replay lag and lock queues. `position` has a standby's received and replayed positions. The time of the last replayed
@@ -232,6 +243,15 @@ def table_name(database: str, oid: int) -> str:
     ):
         return fetch(server.cursor(), "select %(oid)s::oid::regclass::text", {"oid": oid})[0][0]
     return f"the relation with OID {oid}"
+
+
+def has_uncopied_table(database: str) -> bool:
+    """True also if the database cannot be queried."""
+    with contextlib.suppress(psycopg2.OperationalError), contextlib.closing(connect(database)) as server:
+        return bool(
+            fetch(server.cursor(), "select 1 from pg_subscription_rel where srsubstate not in ('s', 'r') limit 1")
+        )
+    return True
 
 
 last_sequences: dict[str, list[Metric]] = {}

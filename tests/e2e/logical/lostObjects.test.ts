@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Status } from "../../../src/health/status.ts";
+import { requestPatroni } from "../../../src/postgres/patroni.ts";
 import { LogicalStack } from "../../support/logical.ts";
 import { until } from "../../support/until.ts";
 
@@ -59,8 +60,14 @@ test("`status` reports a table copy that keeps failing", async () => {
   expect(await reported(/^the initial copy of public.users fails: .* violates check constraint "own"/)).toContain(
     "npm run up",
   );
+  const failingSeconds = async () => {
+    const metrics = await requestPatroni(stack.cluster.container("pg-2"), "GET", "/metrics");
+    return Number(/^postgres_cluster_subscription_copy_fails_seconds\S* (.*)/m.exec(metrics!.body)![1]);
+  };
+  await expect.poll(failingSeconds, { timeout: 60_000, interval: 2_000 }).toBeGreaterThan(0);
   await stack.cluster.up();
   await expectRecovery();
+  expect(await failingSeconds()).toBe(0);
 });
 
 const endSender =
