@@ -10,6 +10,7 @@ export async function disconnectStalledStandbys(
   candidates: readonly string[],
   say: (line: string) => void,
 ): Promise<void> {
+  if (candidates.length === 0) return; // Patroni has not listed its members, so any standby may be promoted
   // sent_lsn would advance until the sockets' buffers are full, which can be during the shutdown. pg_basebackup has no replay_lsn.
   const readBehind = async () => {
     const query = `select pid, application_name as name, write_lsn from pg_stat_replication

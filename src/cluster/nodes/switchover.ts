@@ -35,7 +35,7 @@ export async function switchOver(
   const unblock = (node: string) => unblockReplay(container, node);
   const members = (await membersSeenBy(container)).map(({ name }) => name);
   const ready = await withConnection(container, async (client) => {
-    const node = await awaitReplayed(client, candidate, say, unblock, members);
+    const node = await awaitReplayed(client, candidate, say, unblock, members.length > 0 ? members : undefined);
     await disconnectStalledStandbys(client, node === undefined ? members : [node], say);
     return node;
   });

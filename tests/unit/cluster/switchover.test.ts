@@ -1,5 +1,6 @@
 import type { Client } from "pg";
 import { expect, test, vi } from "vitest";
+import { disconnectStalledStandbys } from "../../../src/cluster/nodes/stalledStandbys.ts";
 import { awaitReplayed } from "../../../src/cluster/nodes/switchover.ts";
 
 /** Each poll has the bytes that the standbys have not replayed, least first. */
@@ -32,3 +33,9 @@ function primaryWith(polls: readonly Record<string, number>[]) {
   ];
   return { answers, primary: { query: async () => ({ rows: answers.shift() }) } as unknown as Client };
 }
+
+test("no standby is disconnected while the candidates for promotion are unknown", async () => {
+  const query = vi.fn(async () => ({ rows: [{ pid: 7, name: "a", write_lsn: "0/1" }] }));
+  await disconnectStalledStandbys({ query } as unknown as Client, [], () => {});
+  expect(query).not.toHaveBeenCalledWith(expect.stringContaining("pg_terminate_backend"), [7]);
+});
