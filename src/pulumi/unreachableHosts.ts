@@ -41,7 +41,7 @@ export async function refuseUnreachableNewHosts(
     const error = await findPingError(engineAt(docker));
     if (error === undefined) return [];
     const check = docker.startsWith("ssh://")
-      ? `Log in once, to accept the host key. This must then work without a prompt: ssh ${shellQuote(docker.split("/", 3).join("/"))} docker version`
+      ? `${/host key/i.test(error) ? "Log in once, to accept the host key. " : ""}This must work without a prompt: ssh ${shellQuote(docker.split("/", 3).join("/"))} docker version`
       : `This must work: docker --host ${shellQuote(docker)} version`;
     return `Cannot reach the Docker Engine of the new host ${name}: ${error}\n  ${check}`;
   });
