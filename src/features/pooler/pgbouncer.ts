@@ -92,8 +92,19 @@ const poolerFrontend = (maxConnections: number): ProxyOptions => ({
   scripts: ` 20\n  lua-load /usr/local/share/pool.lua ${maxConnections}`,
   // `await-server` sends a cancel request to all standbys, since any of them may be running the query.
   rules: (role) =>
-    `${role === "standby" ? "tcp-request content lua.await-server\n  " : ""}tcp-request content lua.await-${role}`,
+    [
+      ...(role === "standby" ? ["tcp-request content lua.await-server"] : []),
+      `tcp-request content lua.await-${role}`,
+      "use_backend new-worker if { var(txn.to_new_worker) -m found }",
+    ].join("\n  "),
 });
+
+/** After a reload, the old worker forwards its waiting logins to the new one, which has taken over the port. */
+const newWorkerBackend = `
+backend new-worker
+  timeout server 1h
+  server new-worker 127.0.0.1:5432
+`;
 
 /** Renders the pooler's own route to the nodes with `role`. The pooler must not depend on the proxy, which updates replace. */
 export const renderPoolProxy = (
@@ -102,7 +113,7 @@ export const renderPoolProxy = (
   role: Listener["role"] = "primary",
 ): string => {
   const listeners = spec.listeners.filter(({ name }) => name === role).map((each) => ({ ...each, internal: 5432 }));
-  return renderHaproxy(listeners, at, poolerFrontend(poolerConnectionLimit(spec)));
+  return renderHaproxy(listeners, at, poolerFrontend(poolerConnectionLimit(spec))) + newWorkerBackend;
 };
 
 type LimitInputs = Pick<ClusterSpec, "parameters" | "hosts" | "postgres">;

@@ -94,6 +94,11 @@ local function await_server(txn, role)
         return
       end
     end
+    -- After a reload, this worker runs no health checks, and may have the wrong nodes. PgBouncer starts no other login while this one waits.
+    if core.get_info().Stopping == 1 then
+      txn:set_var("txn.to_new_worker", 1)
+      return
+    end
     core.msleep(20)
   end
 end
@@ -106,7 +111,8 @@ end
 
 -- A primary that is about to stop withdraws its role, and waits for the pool to drain. One that does not respond at all is slow or dead.
 core.event_sub({ "SERVER_DOWN" }, function(_, event)
-  if event.reference:get_stats().check_status:find("L7RSP") then -- prefixed with `*` while the next check runs
+  -- Prefixed with `*` while the next check runs, and absent until the node's name is resolved.
+  if (event.reference:get_stats().check_status or ""):find("L7RSP") then
     drain()
     local own_generation = generation
     core.register_task(function()

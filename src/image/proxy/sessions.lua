@@ -46,8 +46,8 @@ end
 -- Until its first check, as after each reload, HAProxy considers a server up, and would send writing clients to a standby.
 -- (HAProxy 3.1 has `init-state down` for this.)
 core.register_init(function()
-  for _, backend in pairs(core.backends) do
-    for _, server in pairs(backend.servers) do
+  for name, backend in pairs(core.backends) do
+    for _, server in pairs(name ~= "new-worker" and backend.servers or {}) do -- no check would bring that server up
       server:check_force_down()
     end
   end

@@ -126,3 +126,28 @@ test("`mode: session` applies to every role, and the pooler of the standbys can 
   expect(await cluster.shell("pool", "reconnect")).toContain("is closed when");
   expect(await readPooler.inspect()).toBeUndefined();
 });
+
+test("a login that waits for a primary is served after a reload of the pooler's HAProxy", async () => {
+  const address = await url("--pooled");
+  const inPooler = (script: string) => cluster.shell("pool", script);
+  const haproxy = (command: string) => inPooler(`echo '${command}' | socat - /tmp/haproxy.sock | cut -d, -f18`);
+  const servers = () => inPooler("psql -p 6432 -U pgbouncer -XAt -c 'show servers' | cut -d'|' -f5");
+  const worker = async () => /^Pid: \d+/m.exec(await haproxy("show info"))![0];
+  const nodes = cluster.plan.nodes.map(({ name }) => cluster.container(name).handle);
+
+  await inPooler("reconnect");
+  await expect.poll(servers, eventually).toBe("");
+  await Promise.all(nodes.map((node) => node.pause()));
+  let rows: unknown;
+  try {
+    await expect.poll(() => haproxy("show stat primary 4 -1"), eventually).not.toContain("UP");
+    rows = query(address, "select 1 as one").catch((error) => error);
+    await expect.poll(servers, eventually).toContain("new");
+    const oldWorker = await worker();
+    await inPooler("pkill -USR2 --oldest -x haproxy");
+    await expect.poll(worker, eventually).not.toBe(oldWorker);
+  } finally {
+    await Promise.all(nodes.map((node) => node.unpause()));
+  }
+  expect(await rows).toEqual([{ one: 1 }]);
+});

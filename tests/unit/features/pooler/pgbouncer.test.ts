@@ -74,7 +74,7 @@ test("in mode logical, the pooler routes only to the publisher and its standbys"
   const nodes = [{ name: "pg-1" }, { name: "pg-2", port: 6002 }, { name: "pg-3", follows: "pg-1" }];
   const { plan } = declare({ mode: "logical", publisher: "pg-1", nodes, pooling });
   const servers = [...plan.files["pool/haproxy.cfg"]!.matchAll(/^ {2}server (\S+)/gm)].map(([, name]) => name);
-  expect(servers).toEqual(["pg-1", "pg-3"]);
+  expect(servers).toEqual(["pg-1", "pg-3", "new-worker"]);
 });
 
 test("without `pooling`, the plan has no trace of the pooler", () => {
