@@ -19,6 +19,7 @@ from patroni.dcs import Member, etcd3
 from patroni.ha import Ha
 from patroni.postgresql import Postgresql, config, sync
 from patroni.request import PatroniRequest
+from urllib3 import HTTPResponse
 
 
 def setUpModule() -> None:
@@ -118,9 +119,28 @@ class Etcd(unittest.TestCase):
 
         self.assertEqual((timeout(3, None).total, timeout(1, None), timeout(3, 30)), (1.0, 8, 8))
 
-    def test_one_that_has_lost_its_leadership_is_a_reason_to_ask_another(self) -> None:
-        with self.assertRaises(etcd3.Unavailable):
-            raise etcd3._raise_for_data({"error": "not a primary lessor", "code": 2}, 500)
+    def request(self, path: str, status: int, body: bytes) -> Any:
+        """The first of two members gives this response, and the second renews the lease."""
+        client = mock.Mock()
+        client._handle_server_response = lambda response: etcd3.Etcd3Client._handle_server_response(client, response)
+        responses = [(status, body), (200, b'{"result": {"TTL": "20"}}')]
+        send = mock.Mock(side_effect=[HTTPResponse(data, status=code, request_url=path) for code, data in responses])
+        return etcd3.Etcd3Client._do_http_request(client, mock.Mock(), ["one", "two"], send, "POST", path)
+
+    def test_a_failed_lease_renewal_is_retried(self) -> None:
+        for status, body in (
+            (503, b'{"error":{"code":14,"message":"the connection is draining"}}'),
+            (500, b'{"error":{"code":2,"message":"malformed header: missing HTTP content-type"}}'),
+            (500, b'{"error":{"grpc_code":2,"http_code":500,"message":"not a primary lessor"}}'),
+            (200, b'{"result":{"TTL":"20"}}\n{"error":{"code":13,"message":"server closed the stream"}}'),
+        ):
+            with self.subTest(body):
+                self.assertEqual(self.request("/v3/lease/keepalive", status, body), {"result": {"TTL": "20"}})
+
+    def test_an_expired_lease_and_errors_of_other_requests_are_not_retried(self) -> None:
+        self.assertEqual(self.request("/v3/lease/keepalive", 200, b'{"result":{"ID":"7"}}'), {"result": {"ID": "7"}})
+        with self.assertRaises(etcd3.NotFound):
+            self.request("/v3/kv/put", 404, b'{"code":5,"message":"etcdserver: requested lease not found"}')
 
     def test_a_node_that_starts_before_it_waits_a_little_longer_each_time(self) -> None:
         client = mock.Mock(_lease=None)

@@ -22,6 +22,18 @@ def with_short_timeout(prepare: Callable[..., Any], self: Any, etcd_nodes: int, 
     return parameters
 
 
+def retry_failed_renewal(parse: Callable[..., Any], self: Any, response: Any) -> Any:
+    """An etcd member that is stopping, or has no Raft leader, answers a lease renewal with an error, on which Patroni demotes a healthy
+    primary at once (patroni#3407, #3572). Such an error says nothing about the lease: an expired one gets a response without a TTL.
+    After a timeout, Patroni retries for `retry_timeout`, and then tries failsafe mode."""
+    try:
+        return parse(self, response)
+    except Exception as error:
+        if response.geturl().endswith("/lease/keepalive"):
+            raise TimeoutError(error) from error
+        raise
+
+
 def set_tcp_nodelay(set_options: Callable[..., None], self: Any, connection: socket.socket, options: Any) -> None:
     """Patroni's socket options replace urllib3's, including TCP_NODELAY. Without it, the kernel delays the body of each request by 40 ms."""
     set_options(self, connection, options)

@@ -21,7 +21,7 @@ from election import (
     verify_node_name,
     with_connect_timeout,
 )
-from etcd_client import nearest_first, set_tcp_nodelay, with_short_timeout
+from etcd_client import nearest_first, retry_failed_renewal, set_tcp_nodelay, with_short_timeout
 from fast_failover import start_fast_failover
 from hang_watchdog import HangWatchdog
 from local_server import SESSION_OPTIONS, UNTRACKED
@@ -104,9 +104,7 @@ def apply(start_server: Callable[..., None]) -> None:
         replace(each, "time", clock)
     shorten_etcd_retries()
     shorten_polling()
-    # An etcd member that lost its Raft leadership while frozen cannot renew the lease, but another member can. As an unknown error, this
-    # would demote a healthy primary at once (patroni#3407).
-    etcd3.errStringToClientError["not a primary lessor"] = etcd3.Unavailable
+    wrap(etcd3.Etcd3Client, "_handle_server_response", retry_failed_renewal)
     wrap(Etcd3, "set_socket_options", set_tcp_nodelay)
     wrap(SyncHandler, "set_synchronous_standby_names", default_quorum_size)
     wrap(PatroniRequest, "request", with_connect_timeout)

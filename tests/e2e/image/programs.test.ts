@@ -43,12 +43,11 @@ const moves = [
   ["version.py", 's/^__version__ = .*/__version__ = "4.2.0"/', "Patroni 4.2.0 is not supported"],
 ] as const;
 
-/** Patroni's own client, with an etcd that first answers like a member that lost its Raft leadership while frozen. */
+/** Patroni's own client, and a real etcd. A stopping etcd fails renewals only for a moment, so an invalid request provokes the failure. */
 const renewLease = `
 import os, subprocess, sys
 sys.path.insert(0, "${programs}")
 import check_patches, patches
-from urllib3 import HTTPResponse
 from patroni.dcs import get_dcs
 etcd = subprocess.Popen(["etcd", "--data-dir", "/tmp/etcd", "--log-level", "error"])
 check_patches.await_etcd(etcd)
@@ -59,8 +58,7 @@ leader, ask, refused = dcs.get_cluster().leader, dcs._client.http.urlopen, []
 def refuse_once(method, url, **options):
     if refused or not url.endswith("/lease/keepalive"): return ask(method, url, **options)
     refused.append(url)
-    said = b'{"error": {"grpc_code": 2, "http_code": 500, "message": "not a primary lessor"}}'
-    return HTTPResponse(said, status=500, preload_content=False)
+    return ask(method, url, **{**options, "body": '{"ID": "invalid"}'})
 dcs._client.http.urlopen = refuse_once
 print(dcs._update_leader(leader), len(refused), flush=True)
 etcd.kill()
@@ -97,7 +95,7 @@ test("the image is built only with a Patroni to which all patches apply", async 
   }
 });
 
-test("a healthy primary keeps the leader key when its etcd member has lost the Raft leadership", async () => {
+test("a healthy primary keeps the leader key when etcd fails a lease renewal", async () => {
   const { stdout, stderr } = await tryImage("python3", "-c", renewLease);
   expect(stdout, stderr).toContain("True 1");
 });
