@@ -59,6 +59,11 @@ export async function switchover({ stack, to, allowDataLoss, wait }: SwitchoverO
     timeout: 60_000,
     explain: (behind) => replicationError(patroni, behind),
   });
+  if (to !== undefined && !changesSite && newPrimary !== to) {
+    throw new UserError(
+      `${newPrimary} was promoted instead of ${to}, and the cluster accepts writes. Run the switchover again. For the cause: ${patroni.container(to).commands.logs}`,
+    );
+  }
   return succeed(
     `${newPrimary} is now the primary, and all standbys${involved === patroni ? "" : " of its site"} replicate from it.`,
   );

@@ -50,6 +50,7 @@ from site_promotion import SitePromotion
 from slot_priority import SlotPriority
 from slot_sync import SlotSync
 from standby_site import StandbySite
+from switchover import Switchover
 from synchronous_standbys import collapse_star, default_quorum_size, expand_star, set_synchronized_slots
 from tablespaces import links, locations
 from waits import shorten_demotion, shorten_etcd_retries, shorten_polling
@@ -134,6 +135,7 @@ def patch_instance_and_run(run: Callable[[Any], None], patroni: Any) -> None:
     # election decides, so fast failover comes after it. So does the early release of the leader key, which polls that election's rule too.
     BootstrapElection(patroni).apply()
     release_leader_key_early(patroni)
+    Switchover(patroni.ha).apply()
     close_api_on_shutdown(patroni)
     ArchiveTakeover(patroni.postgresql).apply()
     UnusedTimeline(patroni).apply()

@@ -1,5 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
+import { etcdctl } from "../../../src/cluster/etcdMembers.ts";
 import { startCluster, type TestCluster } from "../../support/cluster.ts";
 import { soon } from "../../support/nodes.ts";
 
@@ -12,7 +13,19 @@ const handle = (name: string) => cluster.container(name).handle;
 
 const has = async (node: string, rows: string) => (await cluster.sql(node, `select from ${rows}`)).length > 0;
 
+const isPrimary = (node: string) => has(node, "pg_is_in_recovery() standby where not standby").catch(() => false);
+
 const commit = (node: string) => cluster.sql(node, "select pg_logical_emit_message(true, '', 'x'), pg_switch_wal()");
+
+/** Stops a standby's WAL receiver, and creates a table on the other nodes. Returns a function that resumes the receiver. */
+async function commitWithout(standby: string, table: string): Promise<() => Promise<unknown>> {
+  const [receiver] = await cluster.sql(standby, "select pid from pg_stat_wal_receiver");
+  await cluster.shell(standby, `kill -STOP ${receiver!.pid}`);
+  // More WAL than the socket buffers hold for the stopped receiver.
+  await cluster.sql(primary, "select pg_logical_emit_message(true, '', repeat('x', 30000000))");
+  await cluster.sql(primary, `create table ${table} ()`);
+  return () => cluster.shell(standby, `kill -CONT ${receiver!.pid}`);
+}
 
 let cluster: TestCluster;
 beforeAll(async () => {
@@ -38,20 +51,27 @@ test("a standby that replays nothing is neither backed up nor promoted", async (
 });
 
 test("a standby that lags is not elected when the other standby has failed a moment before the primary", async () => {
-  const [receiver] = await cluster.sql(second, "select pid from pg_stat_wal_receiver");
-  await cluster.shell(second, `kill -STOP ${receiver!.pid}`);
-  // More WAL than the socket buffers hold for the stopped receiver.
-  await cluster.sql(primary, "select pg_logical_emit_message(true, '', repeat('x', 30000000))");
-  await cluster.sql(primary, "create table acknowledged ()");
+  const resume = await commitWithout(second, "acknowledged");
   await handle(first).kill();
   await delay(5_000); // nothing must change meanwhile; Patroni's loop runs every second
   await handle(primary).kill();
-  await cluster.shell(second, `kill -CONT ${receiver!.pid}`);
-  const isPrimary = (node: string) => has(node, "pg_is_in_recovery() standby where not standby").catch(() => false);
+  await resume();
   await handle(first).start();
   await soon("a standby is promoted", async () => (await isPrimary(first)) || isPrimary(second));
   expect(await isPrimary(second)).toBe(false);
   expect(await has(first, "pg_class where relname = 'acknowledged'")).toBe(true);
+});
+
+test("a switchover's candidate that lacks commits is not promoted when the primary dies, and the other standby is", async () => {
+  // The date keeps the request pending, as any request is while the primary drains its clients.
+  const request = JSON.stringify({ leader: primary, member: second, scheduled_at: "2999-01-01T00:00:00Z" });
+  await cluster.container("arbiter").run([...etcdctl, "put", `/service/${cluster.name}/failover`, request]);
+  const resume = await commitWithout(second, "before_switchover");
+  await handle(primary).kill();
+  await resume();
+  await soon("a standby is promoted", async () => (await isPrimary(first)) || isPrimary(second));
+  const promoted = (await isPrimary(first)) ? first : second;
+  expect([promoted, await has(promoted, "pg_class where relname = 'before_switchover'")]).toEqual([first, true]);
 });
 
 test("a switchover waits neither for a CDC client that confirms nothing nor for a frozen standby", async () => {
@@ -79,7 +99,6 @@ stream.consume_stream(lambda _: None)`;
 
 test("another node takes over from a primary whose postmaster hangs", async () => {
   await cluster.shell(primary, "kill -STOP $(head -1 /var/lib/postgresql/data/postmaster.pid)");
-  const isPrimary = (node: string) => has(node, "pg_is_in_recovery() standby where not standby");
   await soon("a standby is promoted", async () => (await isPrimary(first)) || isPrimary(second));
 });
 
