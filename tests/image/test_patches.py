@@ -120,11 +120,12 @@ class Etcd(unittest.TestCase):
         self.assertEqual((timeout(3, None).total, timeout(1, None), timeout(3, 30)), (1.0, 8, 8))
 
     def request(self, path: str, status: int, body: bytes) -> Any:
-        """The first of two members gives this response, and the second renews the lease."""
+        """The first of two members gives this response, and the second renews the lease.
+        The responses have no URL, as after urllib3 has retried a connection."""
         client = mock.Mock()
         client._handle_server_response = lambda response: etcd3.Etcd3Client._handle_server_response(client, response)
         responses = [(status, body), (200, b'{"result": {"TTL": "20"}}')]
-        send = mock.Mock(side_effect=[HTTPResponse(data, status=code, request_url=path) for code, data in responses])
+        send = mock.Mock(side_effect=[HTTPResponse(data, status=code) for code, data in responses])
         return etcd3.Etcd3Client._do_http_request(client, mock.Mock(), ["one", "two"], send, "POST", path)
 
     def test_a_failed_lease_renewal_is_retried(self) -> None:

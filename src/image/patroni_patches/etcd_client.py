@@ -22,16 +22,31 @@ def with_short_timeout(prepare: Callable[..., Any], self: Any, etcd_nodes: int, 
     return parameters
 
 
-def retry_failed_renewal(parse: Callable[..., Any], self: Any, response: Any) -> Any:
+def retry_failed_renewal(
+    request: Callable[..., Any],
+    self: Any,
+    retry: Any,
+    members: list[str],
+    send: Callable[..., Any],
+    method: str,
+    path: str,
+    *arguments: Any,
+    **options: Any,
+) -> Any:
     """An etcd member that is stopping, or has no Raft leader, answers a lease renewal with an error, on which Patroni demotes a healthy
     primary at once (patroni#3407, #3572). Such an error says nothing about the lease: an expired one gets a response without a TTL.
     After a timeout, Patroni retries for `retry_timeout`, and then tries failsafe mode."""
-    try:
-        return parse(self, response)
-    except Exception as error:
-        if response.geturl().endswith("/lease/keepalive"):
+
+    def send_renewal(*arguments: Any, **options: Any) -> Any:
+        response = send(*arguments, **options)
+        try:
+            self._handle_server_response(response)
+        except Exception as error:
             raise TimeoutError(error) from error
-        raise
+        return response
+
+    is_renewal = path.endswith("/lease/keepalive")
+    return request(self, retry, members, send_renewal if is_renewal else send, method, path, *arguments, **options)
 
 
 def set_tcp_nodelay(set_options: Callable[..., None], self: Any, connection: socket.socket, options: Any) -> None:

@@ -39,7 +39,8 @@ class Switchover:
         return is_elected()
 
     def has_votes(self) -> bool:
-        """As in any other election, except that the candidate does not yield to a node with a higher priority."""
+        """Counts votes as in any other election, but the candidate does not yield to a node with a higher priority, or with more WAL.
+        Such a node only withholds its vote."""
         cluster, server = self.ha.cluster, self.ha.state_handler
         voters = [
             each for each in cluster.members if each.name != server.name and cluster.sync.matches(each.name, True)
