@@ -13,7 +13,10 @@ const handle = (name: string) => cluster.container(name).handle;
 
 const has = async (node: string, rows: string) => (await cluster.sql(node, `select from ${rows}`)).length > 0;
 
-const isPrimary = (node: string) => has(node, "pg_is_in_recovery() standby where not standby").catch(() => false);
+const isPrimary = (node: string) => has(node, "pg_is_in_recovery() standby where not standby");
+
+/** For a node that may still be starting. */
+const hasBecomePrimary = (node: string) => isPrimary(node).catch(() => false);
 
 const commit = (node: string) => cluster.sql(node, "select pg_logical_emit_message(true, '', 'x'), pg_switch_wal()");
 
@@ -57,7 +60,7 @@ test("a standby that lags is not elected when the other standby has failed a mom
   await handle(primary).kill();
   await resume();
   await handle(first).start();
-  await soon("a standby is promoted", async () => (await isPrimary(first)) || isPrimary(second));
+  await soon("a standby is promoted", async () => (await hasBecomePrimary(first)) || hasBecomePrimary(second));
   expect(await isPrimary(second)).toBe(false);
   expect(await has(first, "pg_class where relname = 'acknowledged'")).toBe(true);
 });
