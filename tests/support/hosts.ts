@@ -19,7 +19,7 @@ const client = 250;
 /**
  * Several Docker hosts on one machine: each is a set of namespaces with an Engine of its own. A bridge in a further namespace joins
  * them, so that neither the machine's network nor its Engine is touched. Their folder outlives a `kill`, as a disk does. They end
- * with this process, however it ends: their first process reads from it.
+ * with this process, however it ends: their first process reads from it, and so does the process that removes their files.
  */
 export class Hosts implements Disposable {
   private readonly folder = mkdtempSync(join(homedir(), ".hosts-"));
@@ -30,6 +30,11 @@ export class Hosts implements Disposable {
   private readonly links: ChildProcess[] = [];
   private net = "10.92.0";
   private readonly newest: readonly number[];
+  private readonly removal = [join(import.meta.dirname, "removeHosts.sh"), this.name, this.folder];
+  private readonly reaper = spawn("sh", ["-c", 'read -r _; exec sh "$@"', "reaper", ...this.removal], {
+    detached: true,
+    stdio: ["pipe", "ignore", "ignore"],
+  });
 
   private constructor(newest: readonly number[]) {
     this.newest = newest;
@@ -166,9 +171,8 @@ export class Hosts implements Disposable {
   [Symbol.dispose](): void {
     for (const link of this.links) link.kill();
     for (const host of this.first.keys()) this.end(host);
-    const all = run("ip", "netns", "list").match(new RegExp(`^hosts-${this.name}-\\w+`, "gm")) ?? [];
-    for (const netns of all) run("ip", "netns", "del", netns);
-    rmSync(this.folder, { recursive: true, force: true });
+    this.reaper.kill();
+    run("sh", ...this.removal);
   }
 
   private netns = (name: string | number): string => `hosts-${this.name}-${name}`;
@@ -182,11 +186,6 @@ export class Hosts implements Disposable {
     if (pid === undefined) return;
     this.first.delete(host);
     unlessGone(() => process.kill(-pid, "SIGKILL")); // `unshare --kill-child` takes the rest with it
-    const groups = run("find", "/sys/fs/cgroup", "-type", "d", "-name", `${this.name}-${host}`)
-      .split("\n")
-      .filter(Boolean);
-    for (const group of groups)
-      unlessGone(() => run("find", group, "-depth", "-type", "d", "-exec", "rmdir", "{}", "+"));
   }
 
   private plugIn(host: number): void {
