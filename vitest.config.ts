@@ -15,7 +15,7 @@ const onContainers = (name: string) => ({
   test: {
     name,
     include: [`tests/${name}/**/*.test.ts`],
-    setupFiles,
+    setupFiles: [...setupFiles, "tests/runner/printLogs.ts"],
     env: { TEST_USES_DOCKER: "1" },
     // Some restore a cluster five times, on a machine that has other things to do.
     testTimeout: 20 * minute,

@@ -21,6 +21,7 @@ import { validateSpec } from "../../src/plan/stackFile/validate.ts";
 import { Connections, withConnection } from "../../src/postgres/connections.ts";
 import type { AppliedCluster } from "../../src/reconcile/appliedCluster.ts";
 import { projectDir } from "../../src/util/project.ts";
+import { keepLogs, trackLogs } from "./clusterLogs.ts";
 import { environmentOfCopy } from "./environment.ts";
 
 /** Keys of a stack file, without the project's prefix. */
@@ -84,6 +85,7 @@ export class TestCluster implements AsyncDisposable {
     });
     symlinkSync(join(projectDir, "node_modules"), join(cluster.directory, "node_modules"));
     cluster.configure({});
+    trackLogs(cluster);
     return cluster;
   }
 
@@ -232,6 +234,7 @@ export class TestCluster implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    await keepLogs(this);
     await this.connections[Symbol.asyncDispose]();
     const ended = once(this.reaper, "exit");
     this.reaper.stdin!.end();
