@@ -77,7 +77,7 @@ const edits: Readonly<Record<string, readonly [before: Files, after: Files]>> = 
     { nodes: [...nodes, { name: "pg-4" }], parameters: { max_wal_senders: 30 }, port: 5500 },
   ),
   "what is refused": edit({}, { nodes: [{ name: "PG 1" }], parameters: { work_mem: "lots", fsync: false }, prot: 1 }),
-  "a fault mended": edit({ port: "many" }, {}),
+  "an invalid value corrected": edit({ port: "many" }, {}),
   "a stack added": [shop({}), { ...shop({}), "Pulumi.new.yaml": { ...quorum, mode: "async", port: 6000 } }],
   "a stack removed": [{ ...shop({}), "Pulumi.old.yaml": { ...quorum, port: 6000 } }, shop({})],
   "a stack renamed": [shop({}), { "Pulumi.store.yaml": quorum }],

@@ -6,7 +6,7 @@ import { parseStackFile } from "../../src/plan/stackFile/fromFile.ts";
 import { planCluster } from "../../src/plan/planCluster.ts";
 import { validateSpec } from "../../src/plan/stackFile/validate.ts";
 
-/** Everything that a stack file leads to, byte for byte, for the reviewer of a change. `npm run golden` writes it anew. */
+/** Everything that is rendered from a stack file, byte for byte, for the reviewer of a change. `npm run golden` updates the files. */
 const stacks = {
   async: "../../configs/Pulumi.async.yaml",
   quorum: "../../configs/Pulumi.quorum.yaml",

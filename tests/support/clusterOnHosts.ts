@@ -73,7 +73,7 @@ export class ClusterOnHosts implements AsyncDisposable {
   }
 
   /** Waits until one node is the primary and all others stream from it. Returns the primary's number. */
-  whole(): Promise<number> {
+  awaitReplication(): Promise<number> {
     const query = `select pg_is_in_recovery() standby, count(*)::int standbys from pg_stat_replication
       where state = 'streaming' and application_name like 'pg-%'`;
     const find = async () => {
@@ -91,7 +91,7 @@ export class ClusterOnHosts implements AsyncDisposable {
   }
 
   /** Waits until all nodes have the same rows of the test clients, which must have stopped writing. */
-  async equal(): Promise<void> {
+  async awaitEqualRows(): Promise<void> {
     const rows = "query_to_xml(format('select count(*), sum(number) from %I', relname), true, true, '')";
     const tables = "pg_class where relname like 'postgres_cluster_witness_%'";
     const query = `select string_agg(${rows}::text, '' order by relname) as rows from ${tables}`;

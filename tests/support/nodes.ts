@@ -7,7 +7,7 @@ export const two = { nodes: [{ name: "pg-1" }, { name: "pg-2" }] };
 export const other = (node: string) => (node === "pg-1" ? "pg-2" : "pg-1");
 
 /** Waits until the node reports itself as a standby, so that the proxy would route readers to it. */
-export const follows = (cluster: TestCluster, node: string) =>
+export const awaitStandby = (cluster: TestCluster, node: string) =>
   until(
     async () => {
       const response = cluster.shell(node, "exec 3<>/dev/tcp/localhost/8009 && timeout 2 cat <&3");
@@ -16,7 +16,7 @@ export const follows = (cluster: TestCluster, node: string) =>
     { timeout: 90_000, onTimeout: () => new Error(`${node} did not become a standby`) },
   );
 
-export const leads = (cluster: TestCluster) =>
+export const awaitPrimary = (cluster: TestCluster) =>
   until(() => cluster.primary().catch(() => undefined), {
     timeout: 60_000,
     onTimeout: () => new Error("no node became the primary"),

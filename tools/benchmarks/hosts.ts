@@ -9,7 +9,7 @@ export async function hostContestants(resources: AsyncDisposableStack, nodes: nu
   const cluster = resources.use(await ClusterOnHosts.start(3, nodes, { synchronous }));
   return [
     async () => {
-      const primary = await cluster.whole();
+      const primary = await cluster.awaitReplication();
       await using clients = await cluster.clientsOutside({ clients: 8, rate: 500 });
       await delay(2000);
       cluster.hosts.kill(primary);

@@ -1,6 +1,6 @@
 import { engineAt } from "../../src/docker/engine.ts";
 import { startCluster } from "../../tests/support/cluster.ts";
-import { formerPassword, startFormerServer } from "../../tests/support/formerServer.ts";
+import { sourcePassword, startSourceServer } from "../../tests/support/sourceServer.ts";
 import { measureSeconds, type Run } from "./run.ts";
 import { insertShopRows, shopSchema } from "./subscriber.ts";
 
@@ -11,7 +11,7 @@ createdb "$1"; pg_restore --dbname="$1" --jobs=2 --no-owner --no-acl "$copy/shop
 
 export async function importContestants(resources: AsyncDisposableStack): Promise<readonly Run[]> {
   const cluster = resources.use(await startCluster("async", { nodes: [{ name: "pg-1" }, { name: "pg-2" }] }));
-  const source = await startFormerServer(cluster);
+  const source = await startSourceServer(cluster);
   const client = await source.connect();
   await client.query(`create schema large; set search_path = large; ${shopSchema}`);
   const size = async () => (await client.query("select pg_database_size('shop') / 1e9 as size")).rows[0].size;
@@ -29,7 +29,7 @@ export async function importContestants(resources: AsyncDisposableStack): Promis
   return [
     contestant("npm run import", "ours", () => cluster.run("import", "--from", source.address, "--into", "ours")),
     contestant("pg_dump and pg_restore", "hand", () =>
-      cluster.container(primary).run(["bash", "-ec", manualScript, address, "hand"], `${formerPassword}\n`),
+      cluster.container(primary).run(["bash", "-ec", manualScript, address, "hand"], `${sourcePassword}\n`),
     ),
   ];
 }

@@ -32,7 +32,7 @@ export async function siteContestants(resources: AsyncDisposableStack): Promise<
       await Promise.all(west.map((each) => each.kill()));
       const alone = await underLoad();
       await Promise.all(west.map((each) => each.start()));
-      await sites.whole();
+      await sites.awaitReplication();
       return { "s of lag": lag, "ms per commit": latency, "ms per commit, one site": alone.latency };
     },
     async () => {
@@ -42,7 +42,7 @@ export async function siteContestants(resources: AsyncDisposableStack): Promise<
         await cluster.sql("pg-3", "select pg_logical_emit_message(true, 'benchmark', '')");
       });
       await hosts.boot(1);
-      await sites.whole();
+      await sites.awaitReplication();
       await cluster.run("switchover", "--to", "pg-1");
       return { "s from failover to a commit": seconds };
     },

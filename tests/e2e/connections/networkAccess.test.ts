@@ -54,7 +54,7 @@ test("`status` counts refused connections, and the proxy's log has each session'
     `6 connections refused in the last 10 min: 5 from ${stranger}, 1 from ${operator}`,
   );
   // One of the two nodes is on another host than the proxy. Within a host, Docker changes the source port.
-  const port = (await site.whole()) === 1 ? ports.readOnlyPort : ports.port;
+  const port = (await site.awaitReplication()) === 1 ? ports.readOnlyPort : ports.port;
   const seen = await queryFrom(operator, port, "select inet_client_port()");
   const { stdout, stderr } = await cluster.run("logs", "proxy-h1");
   expect(stdout + stderr).toMatch(new RegExp(`client ${operator}:\\d+ accepted .* pg-2 sees [\\d.]+:${seen}\\n`));
@@ -73,7 +73,7 @@ test("direct ports obey `allow`, and libpq finds the primary among them, also af
       .replace(paths.clientCa, paths.ca);
     return (await cluster.container("proxy-h3").run(["psql", "-XAtc", "show postgres_cluster.node", url])).trim();
   };
-  const before = await site.whole();
+  const before = await site.awaitReplication();
   expect([await reached(), await reached("--read-only")]).toEqual([`pg-${before}`, `pg-${3 - before}`]);
   const { stdout } = await cluster.run("drill", "--direct", "--rate", "20", "--json");
   expect(JSON.parse(stdout).account.errors).toHaveProperty(["connected to a standby"]); // which the proxy never lets happen

@@ -2,7 +2,7 @@ import Docker from "dockerode";
 import { expect, test } from "vitest";
 import { internalHostName } from "../../../src/model/paths.ts";
 import { startCluster, type TestCluster } from "../../support/cluster.ts";
-import { follows, leads } from "../../support/nodes.ts";
+import { awaitPrimary, awaitStandby } from "../../support/nodes.ts";
 import { until } from "../../support/until.ts";
 
 /** An old primary or a standby rejoins with WAL that the new primary lacks, or lacks WAL itself. */
@@ -30,10 +30,10 @@ test("a forced failover in mode quorum erases no acknowledged commit", async () 
   await cluster.container(behind).handle.start();
   const forced = async () => (await cluster.try("failover", "--allow-data-loss")).exitCode === 0 || undefined;
   await until(forced, { timeout: 60_000, onTimeout: () => new Error("the failover is refused") });
-  expect(await leads(cluster)).toBe(behind);
+  expect(await awaitPrimary(cluster)).toBe(behind);
   for (const name of [primary, synchronous]) {
     await cluster.container(name).handle.start();
-    await follows(cluster, name);
+    await awaitStandby(cluster, name);
     expect(await divergedCopies(cluster, name)).toHaveLength(1);
   }
 });
@@ -53,7 +53,7 @@ test("a partitioned primary in mode quorum keeps no data aside for unacknowledge
   await until(replaced, { timeout: 90_000, onTimeout: () => new Error("no standby is promoted") });
   expect(await acknowledged).toBe(false);
   await network.connect({ Container: container, EndpointConfig: { Aliases: [internalHostName(primary)] } });
-  await follows(cluster, primary);
+  await awaitStandby(cluster, primary);
   expect(await divergedCopies(cluster, primary)).toEqual([]);
 });
 
@@ -62,7 +62,7 @@ test("a crashed standby with more WAL than the new primary rejoins, and serves n
   const primary = await cluster.primary();
   const [behind, ahead] = ["pg-1", "pg-2", "pg-3"].filter((name) => name !== primary) as [string, string];
   await cluster.sql(primary, "create table seen (id int)", "app");
-  await follows(cluster, behind);
+  await awaitStandby(cluster, behind);
   const network = new Docker().getNetwork(cluster.name);
   const container = cluster.container(behind).name;
   await network.disconnect({ Container: container });
@@ -74,10 +74,10 @@ test("a crashed standby with more WAL than the new primary rejoins, and serves n
   await until(arrived, { timeout: 30_000, onTimeout: () => new Error("the rows do not arrive") });
   await Promise.all([primary, ahead].map((name) => cluster.container(name).handle.kill()));
   await network.connect({ Container: container, EndpointConfig: { Aliases: [internalHostName(behind)] } });
-  expect(await leads(cluster)).toBe(behind);
+  expect(await awaitPrimary(cluster)).toBe(behind);
   expect(await cluster.sql(behind, "select from seen", "app")).toEqual([]);
   await cluster.container(ahead).handle.start();
-  await follows(cluster, ahead);
+  await awaitStandby(cluster, ahead);
   expect(await cluster.sql(ahead, "select from seen", "app")).toEqual([]);
   expect(await divergedCopies(cluster, ahead)).toHaveLength(1);
 });
@@ -87,7 +87,7 @@ test("an old primary with more WAL on an earlier timeline does not keep a standb
   const handle = (name: string) => cluster.container(name).handle;
   const oldPrimary = await cluster.primary();
   await handle(oldPrimary).kill();
-  const next = await leads(cluster);
+  const next = await awaitPrimary(cluster);
   const standby = ["pg-1", "pg-2", "pg-3"].find((name) => name !== oldPrimary && name !== next)!;
   await cluster.sql(next, "create table after_failover as select 1 as id", "app");
   const rows = () => cluster.sql(standby, "table after_failover", "app");
@@ -99,8 +99,8 @@ test("an old primary with more WAL on an earlier timeline does not keep a standb
   const position = "select from pg_is_in_recovery() standby where standby and pg_last_wal_replay_lsn() is not null";
   await expect.poll(() => cluster.sql(oldPrimary, position), { timeout: 60_000 }).toHaveLength(1);
   await handle(standby).start();
-  expect(await leads(cluster)).toBe(standby);
-  await follows(cluster, oldPrimary);
+  expect(await awaitPrimary(cluster)).toBe(standby);
+  await awaitStandby(cluster, oldPrimary);
   expect(await cluster.sql(oldPrimary, "table after_failover", "app")).toEqual([{ id: 1 }]);
 });
 

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import type { DrillResult } from "../../../src/operations/drill/drill.ts";
 import type { ScenarioName } from "../../../src/operations/drill/scenarioNames.ts";
 import { startCluster, type TestCluster } from "../../support/cluster.ts";
-import { follows, leads } from "../../support/nodes.ts";
+import { awaitPrimary, awaitStandby } from "../../support/nodes.ts";
 import { until } from "../../support/until.ts";
 
 /** The scenarios of `drill`, and other failures of a primary or of etcd. */
@@ -100,9 +100,9 @@ test("defaults under which a standby rejects every query stop neither a failover
   }
   const primary = await cluster.primary();
   await cluster.container(primary).handle.kill();
-  expect(await leads(cluster)).not.toBe(primary);
+  expect(await awaitPrimary(cluster)).not.toBe(primary);
   await cluster.container(primary).handle.start();
-  await follows(cluster, primary);
+  await awaitStandby(cluster, primary);
   for (const name of ["pg-1", "pg-2", "pg-3"]) {
     await cluster.sql(name, "alter system reset default_transaction_isolation");
     await cluster.sql(name, "select pg_reload_conf()");

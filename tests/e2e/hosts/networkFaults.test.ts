@@ -94,7 +94,7 @@ describe("host and network faults", () => {
   const names = Object.keys(faults) as (keyof typeof faults)[];
   const trials = Number(process.env.TEST_TRIALS ?? names.length);
   test.for(Array.from({ length: trials }, (_, index) => names[index % names.length]!))("%s", async (name) => {
-    const primary = await all.whole();
+    const primary = await all.awaitReplication();
     // Clients on a host that loses power lose their network with it, and could not account for their rows.
     const sides = name === "the primary's host loses power" ? others(primary) : all.numbers;
     await using clients = new AsyncDisposableStack();
@@ -104,10 +104,10 @@ describe("host and network faults", () => {
     const undo = await faults[name](primary);
     await delay(seconds * 1000);
     await undo();
-    const next = await all.whole();
+    const next = await all.awaitReplication();
     await delay(500);
     const accounts = await Promise.all(witnesses.map((witness) => witness.account()));
-    await all.equal();
+    await all.awaitEqualRows();
     const gaps = accounts.map(({ longestGap }) => (longestGap.milliseconds / 1000).toFixed(1));
     const acknowledged = accounts.reduce((sum, each) => sum + each.acknowledged, 0);
     console.log(

@@ -1,12 +1,12 @@
 import pg from "pg";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { startCluster, type TestCluster } from "../../support/cluster.ts";
-import { type FormerServer, startFormerServer } from "../../support/formerServer.ts";
 import { query } from "../../support/query.ts";
+import { type SourceServer, startSourceServer } from "../../support/sourceServer.ts";
 
 /** The online migration of a database whose application logs in as a superuser. The tests build on each other. */
 let cluster: TestCluster;
-let oldServer: FormerServer;
+let oldServer: SourceServer;
 let source: pg.Client;
 let others: string[];
 let firstRefusal: string;
@@ -38,7 +38,7 @@ reset role`;
 
 beforeAll(async () => {
   cluster = await startCluster("async", { nodes: [{ name: "pg-1" }, { name: "pg-2" }], backups: { enabled: false } });
-  oldServer = await startFormerServer(cluster, "-c", "wal_level=logical", "-c", "random_page_cost=1.1");
+  oldServer = await startSourceServer(cluster, "-c", "wal_level=logical", "-c", "random_page_cost=1.1");
   const client = await oldServer.connect();
   await client.query("create database store");
   await client.query(`create role maker superuser login; alter role maker set timezone = 'Europe/Rome';

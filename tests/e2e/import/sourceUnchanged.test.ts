@@ -5,20 +5,20 @@ import pg from "pg";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { withConnection } from "../../../src/postgres/connections.ts";
 import { type CommandResult, startCluster, type TestCluster } from "../../support/cluster.ts";
-import { type FormerServer, startFormerServer } from "../../support/formerServer.ts";
 import { query } from "../../support/query.ts";
+import { type SourceServer, startSourceServer } from "../../support/sourceServer.ts";
 import { until } from "../../support/until.ts";
 
 /** However an online migration ends, it leaves the source server unchanged. */
 let cluster: TestCluster;
-let oldServer: FormerServer;
+let oldServer: SourceServer;
 let client: pg.Client;
 let before: unknown;
 const folder = mkdtempSync(join(tmpdir(), "postgres-cluster-only-read-"));
 
 beforeAll(async () => {
   cluster = await startCluster("async", { nodes: [{ name: "pg-1" }], backups: { enabled: false } });
-  oldServer = await startFormerServer(cluster, "-c", "wal_level=logical", "-c", "max_prepared_transactions=5");
+  oldServer = await startSourceServer(cluster, "-c", "wal_level=logical", "-c", "max_prepared_transactions=5");
   // The cutover does not terminate sessions with this application name.
   client = new pg.Client({ connectionString: oldServer.address, application_name: "postgres-cluster import" });
   await client.connect();

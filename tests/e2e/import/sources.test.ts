@@ -8,12 +8,12 @@ import type { Status } from "../../../src/health/status.ts";
 import { withConnection } from "../../../src/postgres/connections.ts";
 import { runCommand } from "../../../src/util/subprocess.ts";
 import { startCluster, type TestCluster } from "../../support/cluster.ts";
-import { type FormerServer, formerImage, formerPassword, startFormerServer } from "../../support/formerServer.ts";
 import { query } from "../../support/query.ts";
+import { type SourceServer, sourceImage, sourcePassword, startSourceServer } from "../../support/sourceServer.ts";
 import { until } from "../../support/until.ts";
 
 let cluster: TestCluster;
-let oldServer: FormerServer;
+let oldServer: SourceServer;
 const folder = mkdtempSync(join(tmpdir(), "postgres-cluster-import-"));
 
 beforeAll(async () => {
@@ -21,7 +21,7 @@ beforeAll(async () => {
     nodes: [{ name: "pg-1" }, { name: "pg-2" }],
     synchronous: { number: 1, dataDurability: "preferred" },
   });
-  oldServer = await startFormerServer(cluster, "-c", "wal_level=logical");
+  oldServer = await startSourceServer(cluster, "-c", "wal_level=logical");
 });
 
 afterAll(async () => {
@@ -34,7 +34,7 @@ const queryIn = async (database: string, sql: string): Promise<unknown[]> =>
   query((await cluster.connectionString()).replace("/app?", `/${database}?`), sql);
 
 /** Enables TLS on the source, and returns a URL that verifies the source's certificate and host name. */
-async function enableTls({ container, address }: FormerServer): Promise<string> {
+async function enableTls({ container, address }: SourceServer): Promise<string> {
   const createCertificate = `cd "$PGDATA" && openssl req -new -x509 -nodes -days 2 -subj /CN=former -addext subjectAltName=IP:127.0.0.1 -out server.crt -keyout server.key 2> /dev/null
     chown 999:999 server.*; chmod 600 server.key; cat server.crt`;
   const ca = join(folder, "former ca.crt");
@@ -87,7 +87,7 @@ test("the objects of a realistic database are imported, and owned by the applica
 });
 
 test("settings, privileges and other objects are imported, or reported as differences", async () => {
-  const everything = readFileSync(join(import.meta.dirname, "../../support/formerPostgres/everything.sql"));
+  const everything = readFileSync(join(import.meta.dirname, "../../support/sourcePostgres/everything.sql"));
   await oldServer.container.run(["psql", "-XqU", "shop", "-v", "ON_ERROR_STOP=1", "-o", "/dev/null"], `${everything}`);
   const from = ["--from", oldServer.address.replace(/shop$/, "estate"), "--into", "estate"];
   const refused = await cluster.try("import", ...from);
@@ -186,8 +186,8 @@ test("a database under write load is replicated until the cutover, and loses no 
   };
   await expect(insert()).rejects.toThrow(/read-only/);
   const reopen = result.next.split("if you roll back: ")[1];
-  const dockerArgs = ["run", "--rm", "--network", "host", "--env", "PGPASSWORD", formerImage, "sh", "-c", reopen];
-  await runCommand("docker", dockerArgs, { env: { ...process.env, PGPASSWORD: formerPassword } });
+  const dockerArgs = ["run", "--rm", "--network", "host", "--env", "PGPASSWORD", sourceImage, "sh", "-c", reopen];
+  await runCommand("docker", dockerArgs, { env: { ...process.env, PGPASSWORD: sourcePassword } });
   expect(await insert()).toEqual([]);
 });
 
@@ -246,7 +246,7 @@ test("a plain dump and the volume of a stopped server are imported, and unusable
       "--rm",
       `--volume=${oldServer.volume}:/data`,
       "--entrypoint=sh",
-      formerImage,
+      sourceImage,
       "-c",
       script,
     ]);

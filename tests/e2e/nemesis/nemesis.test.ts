@@ -35,7 +35,7 @@ async function run(rounds: readonly Round[]): Promise<Answers["check"] & { reado
     injected += done.filter(Boolean).length;
     const isLast = index === rounds.length - 1;
     if (!awaitsRejoin && !isLast) continue;
-    await spread.whole();
+    await spread.awaitReplication();
     await clients.request("primary");
     const result = await clients.request("check");
     if (isLast || Object.keys(result.violations).length > 0) {

@@ -46,7 +46,7 @@ test("no fault during a switchover between sites loses an acknowledged transacti
   });
   for (const [index, { afterMs, forMs, node }] of rounds.entries()) {
     const [name, inject] = faults[index % faults.length]!;
-    const from = await sites.whole();
+    const from = await sites.awaitReplication();
     const to = (from > 2 ? 1 : 3) + node;
     process.stdout.write(`seed ${seed}: pg-${from} to pg-${to}; ${name} after ${afterMs} ms, for ${forMs} ms\n`);
     let fault: Promise<unknown> | undefined;
@@ -63,7 +63,7 @@ test("no fault during a switchover between sites loses an acknowledged transacti
     const { stderr } = await sites.cluster.disturb("stopping;", begin, "switchover", "--to", `pg-${to}`);
     expect(fault, stderr).toBeDefined();
     await fault;
-    await sites.whole();
+    await sites.awaitReplication();
     await clients.request("primary");
     expect((await clients.request("check")).violations).toEqual({});
   }

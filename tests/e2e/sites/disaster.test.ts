@@ -46,10 +46,10 @@ test("`patronictl` can change the standby leader, but cannot promote the standby
   );
   const { Member: candidate } = members.find(({ Role }) => Role !== "Standby Leader")!;
   await cluster.shell("pg-3", `patronictl switchover --force --candidate ${candidate}`);
-  await sites.whole();
+  await sites.awaitReplication();
   await cluster.shell("pg-3", "patronictl edit-config --force --set standby_cluster=null");
   await expect.poll(() => cluster.shell("pg-3", "patronictl show-config"), eventually).toContain("standby_cluster");
-  expect(await sites.whole()).toBe(1);
+  expect(await sites.awaitReplication()).toBe(1);
   for (const node of west)
     expect(await cluster.container(node).logTail(1000)).not.toContain("received promote request");
 });
@@ -79,7 +79,7 @@ test("a standby site that loses etcd's data and restarts without the link stays 
   await expect.poll(() => cluster.shell("pg-3", "patronictl list"), eventually).toContain("Standby Leader");
   await expect(cluster.primary(west)).rejects.toThrow("accepts writes");
   sites.link("up");
-  await sites.whole();
+  await sites.awaitReplication();
 });
 
 test("the guide's commands promote the standby site without Pulumi's state; the lost site returns read-only, and keeps its last commit", async () => {
@@ -101,7 +101,7 @@ test("the guide's commands promote the standby site without Pulumi's state; the 
   await expect(cluster.primary(east)).rejects.toThrow("accepts writes");
   sites.link("up");
   for (const node of east) await expect.poll(() => idsOn(node), eventually).toEqual([1, 2, 4]);
-  await sites.whole();
+  await sites.awaitReplication();
   expect(await status()).toMatch(/diverged: pg-2: 1 transaction/);
   await cluster.paste(commandsUnder("When the lost site returns", cluster)[0]!);
 });
@@ -118,7 +118,7 @@ test("a site that is cut off but alive is reported as split brain, and steps dow
   sites.link("up");
   for (const node of east) await expect.poll(() => idsOn(node), eventually).toEqual([1, 2, 4, 6]);
   expect(await clients.account()).toMatchObject({ ok: true });
-  await sites.whole();
+  await sites.awaitReplication();
   await cluster.run("switchover", "--to", "pg-1");
 });
 
@@ -130,7 +130,7 @@ test("with fencing, a site that is cut off has stopped writing before the other 
   await cluster.run("failover", "--to", "pg-3", "--allow-data-loss").finally(() => sites.hosts.engine(1, "there"));
   await expect(cluster.primary(east)).rejects.toThrow("accepts writes");
   sites.link("up");
-  expect(await sites.whole()).toBe(3);
+  expect(await sites.awaitReplication()).toBe(3);
   await cluster.run("switchover", "--to", "pg-1");
 });
 

@@ -44,9 +44,9 @@ test("a rolling update is refused until a broken link is repaired", async () => 
   cluster.configure({ resources: { shmSize: "300MB" } });
   await expect(cluster.up()).rejects.toThrow("Repair the link between the sites");
   setLink("up");
-  await sites.whole();
+  await sites.awaitReplication();
   await cluster.up();
-  expect(await sites.whole()).toBe(1);
+  expect(await sites.awaitReplication()).toBe(1);
 });
 
 test("a site of three hosts takes the primary role, fails over within itself, and gives the role back", async () => {
@@ -56,7 +56,7 @@ test("a site of three hosts takes the primary role, fails over within itself, an
   await cluster.sql("pg-3", "insert into events values (2)", "app");
   await expect.poll(() => cluster.sql("pg-1", "table events", "app"), eventually).toHaveLength(2);
   await sites.hosts.boot(2);
-  await sites.whole();
+  await sites.awaitReplication();
   await cluster.run("switchover", "--to", "pg-1");
 });
 
@@ -76,6 +76,6 @@ test("after the loss of a site whose ssh does not answer, the other takes over w
   await sites.hosts.boot(1);
   cluster.configure({ hosts, nodes });
   await cluster.up();
-  expect(await sites.whole()).toBe(3);
+  expect(await sites.awaitReplication()).toBe(3);
   expect(await cluster.sql("pg-1", "table events", "app")).toHaveLength(3);
 });

@@ -10,7 +10,7 @@ let cluster: TestCluster;
 let setLink: Awaited<ReturnType<Hosts["distance"]>>;
 
 const onPrimary = async (sql: string) => cluster.sql(await cluster.primary(), sql, "app");
-const nodeOfOtherSite = async () => ((await sites.whole()) > 2 ? "pg-1" : "pg-3");
+const nodeOfOtherSite = async () => ((await sites.awaitReplication()) > 2 ? "pg-1" : "pg-3");
 
 beforeAll(async () => {
   sites = await ClusterOnHosts.startSites({
@@ -61,7 +61,7 @@ test("a switchover over a lossy link is killed, and the same command completes i
   await cluster.disturb("stopping;", () => cluster.kill(), "switchover", "--to", "pg-4");
   await cluster.run("switchover", "--to", "pg-4");
   setLink({ roundTripMs: 40 });
-  expect(await sites.whole()).toBe(4);
+  expect(await sites.awaitReplication()).toBe(4);
   expect(await clients.account()).toMatchObject({ ok: true });
 });
 
@@ -81,7 +81,7 @@ test("a link that is cut during a switchover cancels it, and the old site resume
   expect(result).toMatchObject({ exitCode: 1, stderr: expect.stringContaining("site west stays primary") });
   await expect.poll(() => cluster.primary(), { timeout: 60_000 }).toMatch(/pg-[34]/);
   setLink({ roundTripMs: 40 });
-  expect(await sites.whole()).toBeGreaterThan(2);
+  expect(await sites.awaitReplication()).toBeGreaterThan(2);
   expect(await clients.account()).toMatchObject({ ok: true });
 });
 
@@ -90,7 +90,7 @@ test("new passwords and a higher max_connections reach both sites, and leave the
   await cluster.up();
   for (const { name } of cluster.plan.nodes)
     expect(await cluster.sql(name, "show max_connections")).toEqual([{ max_connections: "120" }]);
-  expect(await sites.whole()).toBeGreaterThan(2);
+  expect(await sites.awaitReplication()).toBeGreaterThan(2);
 });
 
 test("point-in-time recovery replaces the data of both sites", async () => {
@@ -104,7 +104,7 @@ test.each([
   ["the primary's site", true],
   ["the other site", false],
 ])("a switchover does not wait for a stalled standby of %s", async (_, isAcrossSites) => {
-  const primary = await sites.whole();
+  const primary = await sites.awaitReplication();
   const [neighbour, remote] = [`pg-${primary % 2 ? primary + 1 : primary - 1}`, primary > 2 ? "pg-1" : "pg-3"];
   const [stalled, to] = isAcrossSites ? [neighbour, remote] : [remote, neighbour];
   await cluster.shell(stalled, "pkill -STOP -f '^postgres: .*walreceiver'");
@@ -119,5 +119,5 @@ test.each([
   };
   const [{ stderr }] = await Promise.all([cluster.run("switchover", "--to", to), resumeAfterPromotion()]);
   expect(stderr).toContain(`${stalled} accepts no WAL`);
-  expect(`pg-${await sites.whole()}`).toBe(to);
+  expect(`pg-${await sites.awaitReplication()}`).toBe(to);
 });

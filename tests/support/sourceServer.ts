@@ -8,12 +8,12 @@ import { runCommand } from "../../src/util/subprocess.ts";
 import { freePorts, type TestCluster } from "./cluster.ts";
 import { until } from "./until.ts";
 
-const folder = join(import.meta.dirname, "formerPostgres");
-export const formerImage = "postgres:15";
-export const formerPassword = "p@ss:/%w d";
+const folder = join(import.meta.dirname, "sourcePostgres");
+export const sourceImage = "postgres:15";
+export const sourcePassword = "p@ss:/%w d";
 
 /** A user's existing server, the source of an import: `postgres:15` in a container, with the database and the superuser `shop`. */
-export interface FormerServer {
+export interface SourceServer {
   readonly container: Container;
   readonly volume: string;
   /** The connection string, as a user types it. */
@@ -22,16 +22,16 @@ export interface FormerServer {
 }
 
 /** The server is removed with the cluster. */
-export async function startFormerServer(cluster: TestCluster, ...options: readonly string[]): Promise<FormerServer> {
+export async function startSourceServer(cluster: TestCluster, ...options: readonly string[]): Promise<SourceServer> {
   const engine = new Docker();
   await ensureImage(engine);
   const port = await freePorts();
   const [name, volume] = [`${cluster.name}-former-${port}`, `${cluster.name}-former-${port}`];
   const handle = await engine.createContainer({
     name,
-    Image: formerImage,
+    Image: sourceImage,
     Cmd: ["postgres", ...options],
-    Env: ["POSTGRES_USER=shop", `POSTGRES_PASSWORD=${formerPassword}`],
+    Env: ["POSTGRES_USER=shop", `POSTGRES_PASSWORD=${sourcePassword}`],
     HostConfig: {
       PortBindings: { "5432/tcp": [{ HostIp: "127.0.0.1", HostPort: `${port}` }] },
       Binds: [`${volume}:/var/lib/postgresql/data`],
@@ -39,7 +39,7 @@ export async function startFormerServer(cluster: TestCluster, ...options: readon
     ExposedPorts: { "5432/tcp": {} },
   });
   await handle.start();
-  const address = `postgres://shop:${encodeURIComponent(formerPassword)}@127.0.0.1:${port}/shop`;
+  const address = `postgres://shop:${encodeURIComponent(sourcePassword)}@127.0.0.1:${port}/shop`;
   const connect = async () => {
     const client = new pg.Client({ connectionString: address });
     client.on("error", () => {}); // the cleanup disconnects the client
@@ -57,7 +57,7 @@ export async function startFormerServer(cluster: TestCluster, ...options: readon
 
 async function ensureImage(engine: Docker): Promise<void> {
   try {
-    await engine.getImage(formerImage).inspect();
+    await engine.getImage(sourceImage).inspect();
   } catch (error) {
     if (!hasStatusCode(error, 404)) throw error;
     await runCommand("sh", [join(folder, "build.sh"), hostMirrors().archive]);
