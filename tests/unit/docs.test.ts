@@ -12,22 +12,36 @@ const anchorsOf = (file: string) =>
       .replaceAll(" ", "-"),
   );
 
+const pages = execFileSync("git", ["ls-files", "*.md", ":!tests/golden"], { encoding: "utf8" }).trim().split("\n");
+
 test("each link in the docs leads to a file and a heading that exist", () => {
-  const tracked = execFileSync("git", ["ls-files", "*.md"], { encoding: "utf8" }).trim().split("\n");
-  const links = tracked
-    .filter((file) => !file.startsWith("tests/golden/"))
-    .flatMap((file) =>
-      [...readFileSync(file, "utf8").matchAll(/\]\((?!\w+:)([^)#\s]*)(?:#([^)]*))?\)/g)].map(([, path, anchor]) => ({
-        file,
-        target: path ? normalize(join(dirname(file), path)) : file,
-        anchor,
-      })),
-    );
+  const links = pages.flatMap((file) =>
+    [...readFileSync(file, "utf8").matchAll(/\]\((?!\w+:)([^)#\s]*)(?:#([^)]*))?\)/g)].map(([, path, anchor]) => ({
+      file,
+      target: path ? normalize(join(dirname(file), path)) : file,
+      anchor,
+    })),
+  );
   expect(links.length).toBeGreaterThan(50);
   const broken = links.filter(
     ({ target, anchor }) => !existsSync(target) || (anchor && !anchorsOf(target).includes(anchor)),
   );
   expect(broken.map(({ file, target, anchor = "" }) => `${file}: ${target}#${anchor}`)).toEqual([]);
+});
+
+test("each row of a table has as many cells as its header, since GitHub drops further cells", () => {
+  const tables = pages.flatMap((file) =>
+    [...readFileSync(file, "utf8").matchAll(/(^\|.*\n)+/gm)].map(([table]) => ({
+      file,
+      rows: table.trim().split("\n"),
+    })),
+  );
+  expect(tables.length).toBeGreaterThan(50);
+  const countCells = (row: string) => row.split(/(?<!\\)\|/).length;
+  const broken = tables.flatMap(({ file, rows }) =>
+    rows.filter((row) => countCells(row) !== countCells(rows[0]!)).map((row) => `${file}: ${row}`),
+  );
+  expect(broken).toEqual([]);
 });
 
 test("each test that docs/guarantees.md quotes exists", () => {
