@@ -13,8 +13,13 @@ run() {
     --volume "$STACK-alive:/run/postgres-cluster" "$@" >/dev/null
 }
 node() {
-  set -- "$1" --volume "$STACK-$1-data:/var/lib/postgresql" --memory 1g --memory-swap 1g --shm-size 256m "$IMAGE"
-  if [ "${PLAIN-}" ]; then run "$@" patroni "/etc/postgres-cluster/$1"; else run "$@" node; fi
+  set -- "$1" --volume "$STACK-$1-data:/var/lib/postgresql" --memory 1g --memory-swap 1g --shm-size 256m
+  if [ "${PLAIN-}" ]; then
+    # The config files name this project's wrapper of pg_rewind, which only the patched Patroni accepts.
+    run "$@" --env PATRONI_POSTGRESQL_BIN_PG_REWIND=pg_rewind "$IMAGE" patroni "/etc/postgres-cluster/$1"
+  else
+    run "$@" "$IMAGE" node
+  fi
 }
 find_primary() {
   for each in pg-1 pg-2 pg-3; do
