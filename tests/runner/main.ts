@@ -41,7 +41,10 @@ async function main(options: Options): Promise<number> {
   const vitest = spawn(process.execPath, ["node_modules/vitest/vitest.mjs", "run", ...args], { stdio: "inherit" });
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, () => vitest.kill(signal));
   const exitCode: number = (await once(vitest, "exit"))[0] ?? 130;
-  if (!existsSync(resultFile)) return exitCode; // vitest has reported why it ended early
+  if (!existsSync(resultFile)) {
+    say("vitest ended without results, so no test counts as passed.");
+    return exitCode || 1;
+  }
   const results: Results = JSON.parse(readFileSync(resultFile, "utf8"));
   if (options.record) recordDurations(results);
   const skipped = options.filtersByName ? [] : unexpectedSkips(results);
