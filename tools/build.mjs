@@ -9,13 +9,9 @@ const excluded = /\.ts$|__pycache__/;
 
 if (process.env.npm_lifecycle_event !== "prepare" || process.env.npm_package_resolved) {
   rmSync("dist", { recursive: true, force: true });
-  execFileSync(
-    process.execPath,
-    [join("node_modules", "typescript", "bin", "tsc"), "--project", "tsconfig.build.json"],
-    {
-      stdio: ["ignore", 2, 2],
-    },
-  );
+  // `npm run check` checks the types. Here that would nearly double the time of the build, in every install from git.
+  const tsc = [join("node_modules", "typescript", "bin", "tsc"), "--project", "tsconfig.build.json", "--noCheck"];
+  execFileSync(process.execPath, tsc, { stdio: ["ignore", 2, 2] });
   // Users' compilers check every declaration that these files reach, so they refer only to each other and to Pulumi.
   const published = ["postgresCluster", "args", "outputs"].map((name) => join("components", `${name}.d.ts`));
   for (const file of readdirSync("dist", { recursive: true })) {
