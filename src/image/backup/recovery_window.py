@@ -95,8 +95,11 @@ def lacks_wal(stanza_info: dict[str, Any], after: str, until: str | None = None)
     return not set(range(segment(after), end)) <= present.keys()
 
 
-def verify_repository(stanza: str) -> tuple[int | None, list[str]]:
-    """Runs `pgbackrest verify`, which reads every file. Returns the start of the recovery window, or None, and what is damaged or missing."""
+def verify_repository(stanza: str, last_segment: int) -> tuple[int | None, list[str]]:
+    """Runs `pgbackrest verify`, which reads every file. Returns the start of the recovery window, or None, and what is damaged or missing.
+
+    WAL arrives out of order, and this result is stored for days. So gaps after `last_segment` are left to `scan_repository`.
+    """
     options = ["--output=text", "--verbose", "--log-level-stderr=info"]
     result = execute("pgbackrest", "verify", f"--stanza={stanza}", *options)
     if result.returncode != 0:
@@ -107,8 +110,10 @@ def verify_repository(stanza: str) -> tuple[int | None, list[str]]:
     stanza_info = info(stanza)
     backups, files = stanza_info["backup"], wal_files(stanza_info)
     intact = {number for path, number in files.items() if not any(os.path.basename(path) in line for line in damage)}
-    since, _ = restorable_since(backups, valid, intact)
-    _, missing = restorable_since(backups, valid, set(files.values()))  # damaged files are in `damage` already
+    present = set(files.values())
+    pending = set(range(last_segment + 1, max(present, default=0))) - present
+    since, _ = restorable_since(backups, valid, intact | pending)
+    _, missing = restorable_since(backups, valid, present | pending)  # damaged files are in `damage` already
     return since, [*damage, *([missing] if missing else [])]
 
 

@@ -14,7 +14,7 @@ from repository import info
 from restore import restore, staged_data, staging_folder
 from restored_server import HOST_OPTION, query_restored, run_in_each_database, stop
 from stanza_servers import connect, first_column
-from wal import target_timeline
+from wal import SEGMENT, position, target_timeline
 
 TEST_FOLDER = "/var/lib/pgbackrest/proof"
 # Limits on the tables whose rows are counted. They are counted on the primary too, which must not take minutes.
@@ -26,6 +26,7 @@ class RestorePoint(NamedTuple):
 
     name: str
     timeline: int
+    segment: int
     database: str
     # Rows by table.
     rows: dict[str, int]
@@ -59,7 +60,7 @@ def run_restore_test(stanza: str, log: Log, verify_all: bool = False) -> list[st
         or lacks_wal(found, previous[-1]["archive"]["stop"], newest["archive"]["start"])
     ):
         log("restore test: verifying the whole repository")
-        since, damage = verify_repository(stanza)
+        since, damage = verify_repository(stanza, point.segment)
         result["repository"] = {"since": since, "damage": damage[:10]}
         for each in damage:
             log(f"damage: {each}")
@@ -152,7 +153,7 @@ def create_restore_point(stanza: str) -> RestorePoint:
         # The snapshot is taken first. If it has no open transaction, and none begins before the restore point is written, it equals the
         # state of a server that replays up to that point.
         (before,) = first_column(connection, "select pg_current_snapshot()")
-        first_column(other, f"select pg_create_restore_point('{name}')")
+        (lsn,) = first_column(other, f"select pg_create_restore_point('{name}')")
         # A snapshot does not list open transactions that are newer than the last completed one.
         (following,) = first_column(other, "begin; select pg_current_xact_id()")
         other.cursor().execute("rollback")  # a commit could be mistaken for a client's (see `rewind`)
@@ -177,4 +178,4 @@ def create_restore_point(stanza: str) -> RestorePoint:
     (timeline,) = first_column(other, "select left(pg_walfile_name(pg_current_wal_lsn()), 8)")
     connection.close()
     other.close()
-    return RestorePoint(name, int(timeline, 16), database, counts, was_idle)
+    return RestorePoint(name, int(timeline, 16), position(lsn) // SEGMENT, database, counts, was_idle)

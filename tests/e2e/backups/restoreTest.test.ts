@@ -51,6 +51,16 @@ describe("one cluster", () => {
     await cluster.run("backup", "--only-prove");
   });
 
+  test("a WAL file that is archived ahead of earlier ones during the restore test is not recorded as damage", async () => {
+    const newest = (await cluster.shell("backup", `ls -d ${repository}/archive/*/*/*/*-*.zst | tail -1`)).trim();
+    const ahead = newest.replace(/[0-9A-F]{2}(-[0-9a-f]+\.zst)$/, "F0$1");
+    await cluster.shell("backup", `cp ${newest} ${ahead}`);
+    const { exitCode, stderr } = await cluster.try("backup", "--only-prove");
+    await cluster.shell("backup", `rm ${ahead}`);
+    expect(exitCode, stderr).toBe(0);
+    expect(await readBackups(cluster.plan)).toMatchObject([{ damage: [], restorableSince: expect.any(Number) }]);
+  });
+
   test("a database with a restricted CONNECT privilege has its rows compared as well", async () => {
     const primary = await cluster.primary();
     await cluster.sql(primary, 'create database "Shop 1"');
