@@ -12,7 +12,7 @@ import { askForArgument } from "../reconcile/programSpec.ts";
 import { prepare } from "../toolchain/prepare.ts";
 import { commandLine } from "../util/commandLine.ts";
 import { replaceFile } from "../util/replaceFile.ts";
-import { UserError } from "../util/userError.ts";
+import { Refusal, UserError } from "../util/userError.ts";
 import { up } from "./up/up.ts";
 
 interface RotateOptions {
@@ -58,7 +58,7 @@ async function refuseIfChecksFail({ plan, spec, secrets }: AppliedCluster): Prom
   await using connections = new Connections();
   const faults = (await verify(plan, secrets, connections)).findings.filter(({ ok }) => !ok);
   const reason = checkPasswordRotation(faults, spec.rotation.passwords);
-  if (reason) throw new UserError(`${reason}\nNothing was changed.`);
+  if (reason) throw new Refusal(reason);
 }
 
 /** Returns the generations to declare. Pure. Throws a UserError for an invalid request. */

@@ -4,7 +4,7 @@ import { nameOnHost } from "../model/addresses.ts";
 import type { ClusterPlan } from "../model/clusterPlan.ts";
 import { shellQuote } from "../util/commandLine.ts";
 import { createProgress } from "../util/progress.ts";
-import { UserError } from "../util/userError.ts";
+import { Refusal } from "../util/userError.ts";
 import type { Prepared } from "./prepared.ts";
 import { capturePulumi } from "./runPulumi.ts";
 import type { RecordedResource } from "./state.ts";
@@ -46,7 +46,7 @@ export async function refuseUnreachableNewHosts(
     return `Cannot reach the Docker Engine of the new host ${name}: ${error}\n  ${check}`;
   });
   const problems = (await Promise.all(perHost)).flat();
-  if (problems.length > 0) throw new UserError([...problems, "Nothing was changed."].join("\n"));
+  if (problems.length > 0) throw new Refusal(problems.join("\n"));
 }
 
 /** Arguments that make Pulumi skip the resources on these hosts, where it would fail. */

@@ -2,3 +2,13 @@
 export class UserError extends Error {
   override name = "UserError";
 }
+
+/** A command refuses to begin. A caller that has made changes of its own reports `reason` instead of the message. */
+export class Refusal extends UserError {
+  readonly reason: string;
+
+  constructor(reason: string) {
+    super(`${reason}\nNothing was changed.`);
+    this.reason = reason;
+  }
+}

@@ -21,7 +21,7 @@ import { say } from "../../util/progress.ts";
 import { projectDir } from "../../util/project.ts";
 import { confirm, isInteractive } from "../../util/prompt.ts";
 import { interruptibly } from "../../util/signals.ts";
-import { UserError } from "../../util/userError.ts";
+import { Refusal, UserError } from "../../util/userError.ts";
 import { up } from "../up/up.ts";
 import { type Destination, nextStep, readPhase, type Step } from "./phase.ts";
 import { prepareProgramCluster, startProgramCluster } from "./programCluster.ts";
@@ -135,14 +135,24 @@ async function restoreVersion(options: RestoreOptions, target: RecoveryTarget | 
   if (as) markRestored(stack, as);
   const refusal = inPlace ? await confirmAndSwap(run, primaries, goal) : 0;
   if (refusal) return refusal;
-  // The operator chose this recovery target, so declared objects that the restored data lacks, such as all slots, are recreated.
-  const exitCode = await (run.inProgram
-    ? startProgramCluster(run)
-    : up({ stack: plan.stack, yes: true, recreateLost: true }));
+  const exitCode = await (run.inProgram ? startProgramCluster(run) : startStack(plan.stack));
   // The backups in these stanzas belong to a server that no longer exists.
   if (exitCode === 0)
     for (const stanza of emptyStanzas) await containerOf(plan, "backup").run(["backup", "forget", stanza]);
   return exitCode ?? 0;
+}
+
+/** Runs `up` on the restored data. That also applies the pending edits of the stack file, which `up` may refuse. */
+async function startStack(stack: string): Promise<number> {
+  try {
+    // The operator chose this recovery target, so declared objects that the restored data lacks, such as all slots, are recreated.
+    return await up({ stack, yes: true, recreateLost: true });
+  } catch (error) {
+    if (!(error instanceof Refusal)) throw error;
+    throw new UserError(
+      `${error.reason}\nThe restored data is in place, but \`up\` refuses an edit of ${stackConfigPath(stack)}. Undo that edit, then finish the restore: ${commandLine("up")} --stack ${stack} --allow-data-loss`,
+    );
+  }
 }
 
 /** Prepares a restore from a stack file: writes the new stack's file for `--as`, and builds the image. */

@@ -10,7 +10,7 @@ import type { Prepared } from "../../pulumi/prepared.ts";
 import { runPulumi } from "../../pulumi/runPulumi.ts";
 import type { RecordedResource } from "../../pulumi/state.ts";
 import { say } from "../../util/progress.ts";
-import { UserError } from "../../util/userError.ts";
+import { Refusal } from "../../util/userError.ts";
 
 // With and without `hosts`, the same Docker objects belong to different resources. Pulumi would create the new ones before it
 // deletes the old ones, whose names and ports they need.
@@ -23,8 +23,8 @@ export async function refuseMovedNodes(applied: ClusterPlan, plan: ClusterPlan):
     for (const node of scope.nodes.filter((each) => isKept(each) || each === (primary ?? each))) {
       const idIn = async (each: ClusterPlan) => (await containerOf(each, node).inspect())?.Id;
       if (isKept(node) && (await idIn(plan)) === (await idIn(applied))) continue;
-      throw new UserError(
-        `While the key \`hosts\` is added or removed, ${node} must stay on its Docker Engine. A later edit can move or remove it.\nNothing was changed.`,
+      throw new Refusal(
+        `While the key \`hosts\` is added or removed, ${node} must stay on its Docker Engine. A later edit can move or remove it.`,
       );
     }
   }

@@ -48,7 +48,7 @@ import { prepare } from "../../toolchain/prepare.ts";
 import { say } from "../../util/progress.ts";
 import { projectDir } from "../../util/project.ts";
 import { confirm, isInteractive } from "../../util/prompt.ts";
-import { UserError } from "../../util/userError.ts";
+import { Refusal, UserError } from "../../util/userError.ts";
 import { switchover } from "../switchover.ts";
 import { refuseMovedNodes, removeContainers } from "./changeHosts.ts";
 import { type Consent, confirmLosses, confirmTakeOver } from "./confirm.ts";
@@ -179,7 +179,7 @@ async function finishWithoutPulumi({ plan, resources, mayRecreate }: Run, applie
 async function runPreflight({ stack, spec, plan, consent }: Run, applied?: Declared): Promise<string | undefined> {
   const options = { recorded: applied, isPreview: false };
   const { refusal, losses, changes, driftSummary } = await preflight({ spec, plan }, imageOf(spec).name, options);
-  if (refusal) throw new UserError(`${refusal}\nNothing was changed.`);
+  if (refusal) throw new Refusal(refusal);
   if (!(await confirmLosses(consent, "up", losses))) return undefined;
   const removesPrimary = losses.some(({ nodes }) => plan.nodes.every(({ name }) => name !== nodes[0]));
   if (removesPrimary) await switchover({ stack, allowDataLoss: true });

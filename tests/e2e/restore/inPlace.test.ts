@@ -24,15 +24,25 @@ test("a cluster is restored to an earlier time, then to a later one, and then to
   const [a, b] = [await write("a"), await write("b")];
   await cluster.sql(await cluster.primary(), "select pg_create_restore_point('after b')");
   await write("lost");
-  const restoreTo = async (moment: string) => {
-    await cluster.run("restore", "--in-place", "--yes", "--to", moment);
+  const readRows = async () => {
     const rows = await cluster.sql<{ row: string }>(await cluster.primary(), "select row from t order by 1", "app");
     return rows.map(({ row }) => row);
+  };
+  const restoreTo = async (moment: string) => {
+    await cluster.run("restore", "--in-place", "--yes", "--to", moment);
+    return readRows();
   };
   expect(await restoreTo(a)).toEqual(["a"]);
   const c = await write("c");
   await write("lost");
-  expect(await restoreTo(b)).toEqual(["a", "b"]);
+  // `up` refuses a pending edit only after the data was replaced.
+  cluster.configure({ resources: { memory: "512MB" }, parameters: { shared_buffers: "1GB" } });
+  const { exitCode, stderr } = await cluster.try("restore", "--in-place", "--yes", "--to", b);
+  expect([exitCode, stderr]).toEqual([1, expect.stringContaining("The restored data is in place")]);
+  expect(stderr).not.toContain("Nothing was changed");
+  cluster.configure({ resources: undefined, parameters: undefined });
+  await cluster.paste(/finish the restore: (.+)/.exec(stderr)![1]!);
+  expect(await readRows()).toEqual(["a", "b"]);
   expect(await restoreTo(c)).toEqual(["a", "c"]);
   // Backups that came later, or belong to another timeline, do not interfere.
   await cluster.run("backup");
