@@ -107,6 +107,7 @@ test.each([
   const primary = await sites.awaitReplication();
   const [neighbour, remote] = [`pg-${primary % 2 ? primary + 1 : primary - 1}`, primary > 2 ? "pg-1" : "pg-3"];
   const [stalled, to] = isAcrossSites ? [neighbour, remote] : [remote, neighbour];
+  const stalledAt = Date.now() / 1000;
   await cluster.shell(stalled, "pkill -STOP -f '^postgres: .*walreceiver'");
   // Fills the socket to that standby.
   await onPrimary("select pg_logical_emit_message(false, 'test', repeat('x', 20000000), true)");
@@ -118,6 +119,9 @@ test.each([
     }
   };
   const [{ stderr }] = await Promise.all([cluster.run("switchover", "--to", to), resumeAfterPromotion()]);
-  expect(stderr).toContain(`${stalled} accepts no WAL`);
+  // The standby must be disconnected before the shutdown. Between sites, wal_sender_timeout is 10 s, and may precede the command.
+  const log = await cluster.container(`pg-${primary}`).logSince(stalledAt);
+  const timedOutFirst = new RegExp(`/${stalled} LOG: .*replication timeout[^]*received fast shutdown request`);
+  if (isAcrossSites || !timedOutFirst.test(log)) expect(stderr).toContain(`${stalled} accepts no WAL`);
   expect(`pg-${await sites.awaitReplication()}`).toBe(to);
 });
