@@ -13,7 +13,7 @@ import type { Container } from "../../src/docker/container.ts";
 import type { Report } from "../../src/health/report.ts";
 import { verify } from "../../src/health/verify.ts";
 import type { ClusterPlan } from "../../src/model/clusterPlan.ts";
-import { type Mode, projectName, stackConfigPath } from "../../src/model/clusterSpec.ts";
+import { type ClusterSpec, type Mode, projectName, stackConfigPath } from "../../src/model/clusterSpec.ts";
 import { labels } from "../../src/model/labels.ts";
 import { planCluster } from "../../src/plan/planCluster.ts";
 import { parseStackFile } from "../../src/plan/stackFile/fromFile.ts";
@@ -100,9 +100,13 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /** What the stack's file declares. */
-  get plan(): ClusterPlan {
+  get spec(): ClusterSpec {
     const text = readFileSync(join(this.directory, stackConfigPath(this.name)), "utf8");
-    return planCluster(validateSpec(parseStackFile(this.name, text)));
+    return validateSpec(parseStackFile(this.name, text));
+  }
+
+  get plan(): ClusterPlan {
+    return planCluster(this.spec);
   }
 
   /** The command line's entry point in the checked-out code. */
@@ -129,15 +133,22 @@ export class TestCluster implements AsyncDisposable {
     return this.disturb(words, (group) => process.kill(-group, "SIGINT"), verb, ...options);
   }
 
-  /** Like `try`, and calls `action` as soon as the command has printed `words`. */
+  /** Like `try`, and calls `action` as soon as the command has printed `words`. Waits for both, and throws if the words never come. */
   async disturb(
     words: string,
-    action: (group: number) => void,
+    action: (group: number) => unknown,
     verb: string,
     ...options: readonly string[]
   ): Promise<CommandResult> {
     this.applied = undefined;
-    return this.process(process.execPath, [this.main, verb, "--stack", this.name, ...options], { words, action });
+    const printed = Promise.withResolvers<number>();
+    const args = [this.main, verb, "--stack", this.name, ...options];
+    const ended = this.process(process.execPath, args, { words, action: printed.resolve }).then((result) => {
+      printed.reject(new Error(`${verb} ended without printing "${words}":\n${result.stdout}\n${result.stderr}`));
+      return result;
+    });
+    const [result] = await Promise.all([ended, printed.promise.then(action)]);
+    return result;
   }
 
   /** Pulumi's own command, on this stack, as a user calls it. */

@@ -1,5 +1,7 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
+import { buildImage, imageOf } from "../../src/docker/buildImage.ts";
+import { engineAt } from "../../src/docker/engine.ts";
 import type { TestCluster } from "./cluster.ts";
 import { environmentOfCopy } from "./environment.ts";
 
@@ -14,3 +16,7 @@ export async function rollOut({ directory, name }: TestCluster): Promise<void> {
   const options = { cwd: directory, env: environmentOfCopy(), maxBuffer: 2 ** 26 };
   await promisify(execFile)(process.execPath, ["--input-type=module", "--eval", script, name], options);
 }
+
+/** Builds the declared image's layers in advance, so that a test's clients do not compete with the build for minutes. */
+export const fillBuildCache = ({ spec }: TestCluster): Promise<void> =>
+  buildImage(engineAt(), imageOf({ ...spec, stack: `${spec.stack}-cache` }), () => {});

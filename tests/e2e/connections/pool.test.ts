@@ -2,7 +2,8 @@ import pg from "pg";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { Witness } from "../../../src/operations/drill/witness.ts";
 import { freePorts, startCluster, type TestCluster } from "../../support/cluster.ts";
-import { rollOut } from "../../support/rollOut.ts";
+import { other } from "../../support/nodes.ts";
+import { fillBuildCache, rollOut } from "../../support/rollOut.ts";
 import { until } from "../../support/until.ts";
 
 /** What clients of the pooler see. All tests share one cluster. */
@@ -233,10 +234,21 @@ test("switchover reports an open transaction, and with --wait changes nothing", 
 });
 
 test("the pooler keeps serving clients when switchover is interrupted", async () => {
-  const client = await connect();
-  await cluster.interrupt("ready in", "switchover");
-  expect((await client.query("select 1 as one")).rows).toEqual([{ one: 1 }]);
-  await client.end();
+  const primary = await cluster.primary();
+  const [idle, busy] = [await connect(), await connect()];
+  await busy.query("begin; select 1"); // keeps the primary draining for some seconds
+  const since = Date.now() / 1000;
+  const log = () => cluster.container(primary).logSince(since);
+  const interruptWhileDraining = async (group: number) => {
+    await expect.poll(log, { timeout: 60_000, interval: 100 }).toContain("received switchover request");
+    process.kill(-group, "SIGINT");
+  };
+  expect((await cluster.disturb("waiting up to 5 s", interruptWhileDraining, "switchover")).exitCode).toBe(130);
+
+  await expect.poll(() => cluster.primary(), { timeout: 60_000 }).toBe(other(primary));
+  expect((await idle.query("select not pg_is_in_recovery() as writable")).rows).toEqual([{ writable: true }]);
+  await Promise.all([idle.end(), busy.end()]);
+  await expect.poll(() => cluster.verify(), { timeout: 90_000 }).toMatchObject({ ok: true });
 });
 
 test("a crash aborts open transactions; idle clients stay connected and wait for the new primary", async () => {
@@ -283,7 +295,7 @@ test("pooled clients get no error from a rolling update of packages", async () =
   const pool = async () => (await cluster.container("pool").inspect())!.Id;
   const before = await pool();
   cluster.configure({ updated: "2026-12-20" });
-  const update = () => rollOut(cluster);
-  expect(await underLoad(update)).toMatchObject(flawless);
+  await fillBuildCache(cluster);
+  expect(await underLoad(() => rollOut(cluster))).toMatchObject(flawless);
   expect(await pool()).toBe(before);
 });

@@ -55,13 +55,9 @@ describe("parameters", () => {
     const signalReplay = (signal: string) => cluster.shell("pg-2", `pkill -${signal} -f '^postgres: .*startup'`);
     await signalReplay("STOP");
     cluster.configure({ parameters: { max_connections: 90 } });
-    let resumed: Promise<unknown> | undefined;
-    const resume = () => {
-      resumed = signalReplay("CONT");
-    };
+    const resume = () => signalReplay("CONT");
     const { exitCode, stdout } = await cluster.disturb("pg-2: waiting for WAL replay", resume, "up", "--yes");
     expect(exitCode, stdout).toBe(0);
-    await resumed;
     expect(await setting("pg-2", "max_connections")).toBe("90");
   });
 

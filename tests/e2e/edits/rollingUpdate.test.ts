@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Witness } from "../../../src/operations/drill/witness.ts";
 import { startCluster } from "../../support/cluster.ts";
-import { rollOut } from "../../support/rollOut.ts";
+import { fillBuildCache, rollOut } from "../../support/rollOut.ts";
 
 test("newer packages reach the standbys first, with one switchover and without a lost row", async () => {
   const names = ["pg-1", "pg-2"];
@@ -19,6 +19,7 @@ test("newer packages reach the standbys first, with one switchover and without a
   const [oldTimeline, before, kept] = [await timeline(), await images(), await data()];
 
   cluster.configure({ updated: "2026-12-20" });
+  await fillBuildCache(cluster);
   await using witness = await Witness.start({
     connectionString: await cluster.connectionString(),
     clients: 4,

@@ -49,20 +49,14 @@ test("no fault during a switchover between sites loses an acknowledged transacti
     const from = await sites.awaitReplication();
     const to = (from > 2 ? 1 : 3) + node;
     process.stdout.write(`seed ${seed}: pg-${from} to pg-${to}; ${name} after ${afterMs} ms, for ${forMs} ms\n`);
-    let fault: Promise<unknown> | undefined;
-    const disturb = async () => {
+    const fault = async () => {
+      sites.cluster.kill(); // the nodes must manage without the command
       await delay(afterMs);
       const end = await inject(sites, from, to);
       await delay(forMs);
       await end();
     };
-    const begin = () => {
-      sites.cluster.kill(); // the nodes must manage without the command
-      fault = disturb();
-    };
-    const { stderr } = await sites.cluster.disturb("stopping;", begin, "switchover", "--to", `pg-${to}`);
-    expect(fault, stderr).toBeDefined();
-    await fault;
+    await sites.cluster.disturb("stopping;", fault, "switchover", "--to", `pg-${to}`);
     await sites.awaitReplication();
     await clients.request("primary");
     expect((await clients.request("check")).violations).toEqual({});

@@ -14,17 +14,17 @@ test("the primary dies while it is backed up, and every moment before and after 
   await using cluster = await startCluster("quorum", two);
   const primary = await cluster.primary();
   await cluster.sql(primary, "create table t as select g, md5(g::text) from generate_series(1, 1000000) g", "app");
-  const begun = Promise.withResolvers<void>();
-  const interrupted = cluster.disturb("full backup\n", () => begun.resolve(), "backup", "--full");
-  expect(await Promise.race([begun.promise, interrupted]), "the command ended before a backup began").toBeUndefined();
-  const [row] = await cluster.sql<{ now: string }>(primary, "select clock_timestamp()::text as now");
-  await cluster.sql(primary, "drop table t; select pg_switch_wal()", "app");
-  await cluster.container(primary).handle.kill();
-  await interrupted;
+  let beforeDrop = "";
+  const dropAndDie = async () => {
+    beforeDrop = (await cluster.sql(primary, "select clock_timestamp()::text as now"))[0]!.now;
+    await cluster.sql(primary, "drop table t; select pg_switch_wal()", "app");
+    await cluster.container(primary).handle.kill();
+  };
+  await cluster.disturb("full backup\n", dropAndDie, "backup", "--full");
   await cluster.up();
   await cluster.run("backup");
   expect(await faultOf(cluster, "archive")).toBe(undefined);
-  await cluster.run("restore", "--as", `${cluster.name}-back`, "--to", row!.now);
+  await cluster.run("restore", "--as", `${cluster.name}-back`, "--to", beforeDrop);
   const restored = new Container(`${cluster.name}-back-pg-1`);
   const { rows } = await withConnection(
     restored,

@@ -136,14 +136,10 @@ test("an interrupted restore leaves the current database as it was; after a fail
   const isCopying = async () =>
     (await cluster.sql("pg-1", "select from pg_stat_activity where wait_event = 'PgSleep' and datname = 'synapse'"))
       .length > 0;
-  const during = async (act: (group: number) => unknown) => {
-    let acted: Promise<unknown> | undefined;
-    const onCopy = (group: number) => {
-      acted = vi.waitUntil(isCopying, { timeout: 60_000, interval: 500 }).then(() => act(group));
-    };
-    const result = await cluster.disturb("copying synapse", onCopy, "restore", "--database", "synapse", "--to", moment);
-    await acted;
-    return result;
+  const during = (act: (group: number) => unknown) => {
+    const onCopy = (group: number) =>
+      vi.waitUntil(isCopying, { timeout: 60_000, interval: 500 }).then(() => act(group));
+    return cluster.disturb("copying synapse", onCopy, "restore", "--database", "synapse", "--to", moment);
   };
 
   expect((await during((group) => process.kill(-group, "SIGINT"))).exitCode).toBe(130);

@@ -58,8 +58,8 @@ test("after an edit of the version, plain Pulumi reports the upgrade's cost and 
   expect(await versionAt(pooled)).toBe(17);
 });
 
-const killedAt = async (words: string, ...options: string[]) =>
-  expect((await cluster.disturb(words, () => cluster.kill(), "upgrade", ...options)).stderr).toContain(words);
+const killedAt = (words: string, ...options: string[]) =>
+  cluster.disturb(words, () => cluster.kill(), "upgrade", ...options);
 
 test("an upgrade that is killed during the copy can be abandoned, and started again", async () => {
   await killedAt("Writing app", "--to", "18", "--no-rehearsal");
@@ -128,7 +128,6 @@ test("an application's code gains no privileges on the new nodes", async () => {
 async function duringPause(inject: () => Promise<unknown>) {
   const target = cluster.container(await leaderOf(cluster, "followers"));
   return withConnection(target, async (client) => {
-    let injection: Promise<unknown> | undefined;
     const cause = async () => {
       const lock = "begin; lock table pg_db_role_setting in share mode";
       const waiting = "select mode from pg_locks where not granted and relation = 'pg_db_role_setting'::regclass";
@@ -143,15 +142,7 @@ async function duringPause(inject: () => Promise<unknown>) {
       await inject();
       await client.end();
     };
-    const result = await cluster.disturb(
-      "Comparing app",
-      () => {
-        injection = cause();
-      },
-      "upgrade",
-      "--finish",
-    );
-    await injection;
+    const result = await cluster.disturb("Comparing app", cause, "upgrade", "--finish");
     expect(result.stderr).toContain("Cutover: pausing writes");
     return result;
   });
