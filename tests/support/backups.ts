@@ -20,7 +20,7 @@ export async function fillWalFiles(cluster: TestCluster, count: number): Promise
 }
 
 /** Whether no WAL file of the primary waits for the archive. */
-export const isArchived = async (cluster: TestCluster) =>
+const isArchived = async (cluster: TestCluster) =>
   (await cluster.shell(await cluster.primary(), `ls ${wal}/archive_status | grep -c ready || true`)).trim() === "0";
 
 export const awaitArchived = (cluster: TestCluster) =>

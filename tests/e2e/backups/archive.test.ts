@@ -69,14 +69,17 @@ test("a crashed server restarts without waiting for the archive, however large i
   const primary = await cluster.primary();
   await cluster.container(other(primary)).handle.stop();
   await cluster.container(primary).handle.kill();
-  const before = Date.now();
+  const since = Date.now() / 1000;
   await cluster.container(primary).handle.start();
   const findPrimary = () => cluster.primary().catch(() => undefined);
   await until(findPrimary, {
     ...eventually,
     onTimeout: () => new Error(`${primary} does not become the primary again`),
   });
-  expect(Date.now() - before).toBeLessThan(30_000);
+  const log = await cluster.container(primary).logSince(since);
+  expect(log).toContain("doing crash recovery in a single user mode");
+  // Before that recovery, unpatched Patroni logs this for each queued file, and waits for archive_command.
+  expect(log).not.toContain("Trying to archive");
   await cluster.up();
   await awaitArchived(cluster);
   expect((await readScope()).damage).toEqual([]);

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { JobContainer } from "../../../src/docker/job.ts";
 import { readBackups, type ScopeBackups } from "../../../src/features/backups/readBackups.ts";
-import { awaitArchived, eventually, fillWalFiles, isArchived, repository } from "../../support/backups.ts";
+import { awaitArchived, eventually, fillWalFiles, repository } from "../../support/backups.ts";
 import { startCluster, type TestCluster } from "../../support/cluster.ts";
 import { until } from "../../support/until.ts";
 
@@ -48,15 +48,17 @@ test("the full backup is deleted, then everything: the recovery window shrinks, 
 });
 
 test("another cluster of the same name uses the repository: this cluster does not write there until `backup own`", async () => {
-  await cluster.shell("backup", "mv /var/lib/pgbackrest/identity /tmp/former");
+  await awaitArchived(cluster);
+  await cluster.shell("backup", "mv /var/lib/pgbackrest/identity /tmp/identity");
   const refused = await cluster.try("backup");
   expect([refused.exitCode, refused.stderr]).toEqual([1, expect.stringContaining("belongs to another cluster")]);
-  await fillWalFiles(cluster, 1);
-  const hasBacklog = async () => !(await isArchived(cluster)) || undefined;
-  await until(hasBacklog, {
-    ...eventually,
-    onTimeout: () => new Error("WAL is archived into another cluster's repository"),
-  });
+  const primary = await cluster.primary();
+  const [row] = await cluster.sql(primary, "select pg_walfile_name(pg_logical_emit_message(true, '', 'x')) as file");
+  await cluster.sql(primary, "select pg_switch_wal()");
+  // A file that merely waits in the queue would prove nothing: the archiver must have tried.
+  const hasTried = `select from pg_stat_archiver where greatest(last_failed_wal, last_archived_wal) >= '${row!.file}'`;
+  await expect.poll(() => cluster.sql(primary, hasTried), eventually).toHaveLength(1);
+  expect(await cluster.shell("backup", `ls ${repository}/archive/*/*/*`)).not.toContain(row!.file);
   await cluster.shell("backup", `backup own ${cluster.name}`);
   await cluster.run("backup");
   await awaitArchived(cluster);

@@ -92,11 +92,13 @@ stream.consume_stream(lambda _: None)`;
   await handle(first).pause();
   // Fills the socket to the frozen standby.
   await cluster.sql(primary, "select pg_logical_emit_message(true, 'test', repeat('x', 20000000))");
-  const before = Date.now();
+  const since = Date.now() / 1000;
   expect((await cluster.run("switchover", "--to", second)).stderr).toContain(`${first} accepts no WAL`);
   await commit(second);
-  // Less than wal_sender_timeout. The command itself waits until Patroni has forgotten the frozen standby.
-  expect(Date.now() - before).toBeLessThan(45_000);
+  // The shutdown did not have to wait until wal_sender_timeout ended a connection.
+  const log = await cluster.container(primary).logSince(since);
+  expect(log).toContain("received fast shutdown request");
+  expect(log).not.toContain("replication timeout");
   expect((await reads).exitCode).toBe(1);
 });
 

@@ -7,18 +7,6 @@ import { until } from "../../support/until.ts";
 
 const nodes = ["pg-1", "pg-2", "pg-3"].map((name) => ({ name }));
 
-/** Milliseconds without an acknowledged row. With two nodes, commits wait until the old primary is back. */
-async function pauseOfSwitchover(): Promise<number> {
-  const connectionString = await cluster.connectionString();
-  await using witness = await Witness.start({ connectionString, clients: 2, rate: 50 });
-  await cluster.sql(await cluster.primary(), "select pg_switch_wal()");
-  const { stdout } = await cluster.run("switchover");
-  expect(stdout).toBe(`${await cluster.primary()} is now the primary, and all standbys replicate from it.\n`);
-  const { lost, longestGap } = await witness.stop();
-  expect(lost).toEqual([]);
-  return longestGap.milliseconds;
-}
-
 let cluster: TestCluster;
 beforeAll(async () => {
   cluster = await startCluster("quorum", { nodes });
@@ -48,9 +36,24 @@ test("a stopped node keeps its slot, and a node that was removed from the stack 
   await cluster.up();
 });
 
-test("a switchover does not wait for a repository that is down", async () => {
-  const usual = await pauseOfSwitchover();
+test("a switchover does not wait for a repository that is down, or for the archiver that hangs on it", async () => {
+  const connectionString = await cluster.connectionString();
+  await using witness = await Witness.start({ connectionString, clients: 2, rate: 50 });
+  const oldPrimary = await cluster.primary();
   await cluster.container("backup").handle.stop();
-  const withoutRepository = await pauseOfSwitchover();
-  expect(withoutRepository).toBeLessThan(usual + 10_000);
+  await cluster.sql(oldPrimary, "select pg_switch_wal()");
+  // PostgreSQL does not shut down before its archiver has exited.
+  await cluster.shell(oldPrimary, "pkill -STOP -f '^postgres: .*archiver'");
+  const since = Date.now() / 1000;
+
+  const { stdout } = await cluster.run("switchover");
+  const newPrimary = await cluster.primary();
+  expect(stdout).toBe(`${newPrimary} is now the primary, and all standbys replicate from it.\n`);
+  expect((await witness.stop()).lost).toEqual([]);
+  const loggedAt = async (node: string, message: string) => {
+    const lines = (await cluster.container(node).logSince(since)).split("\n");
+    return Date.parse(lines.find((line) => line.includes(message))?.split(" ")[0] ?? "");
+  };
+  const promotedAt = await loggedAt(newPrimary, "database system is ready to accept connections");
+  expect(promotedAt).toBeLessThan(await loggedAt(oldPrimary, "database system is shut down"));
 });
