@@ -2,19 +2,19 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import Docker from "dockerode";
 import pg from "pg";
-import { Container, hasStatusCode } from "../../src/docker/container.ts";
-import { hostMirrors } from "../../src/toolchain/baseImage.ts";
-import { runCommand } from "../../src/util/subprocess.ts";
+import { buildImage } from "../../src/docker/buildImage.ts";
+import { Container } from "../../src/docker/container.ts";
+import { imageId } from "../../src/docker/images.ts";
 import { freePorts, type TestCluster } from "./cluster.ts";
 import { until } from "./until.ts";
 
 const folder = join(import.meta.dirname, "sourcePostgres");
-export const sourceImage = "postgres:15";
 export const sourcePassword = "p@ss:/%w d";
 
 /** A user's existing server, the source of an import: `postgres:15` in a container, with the database and the superuser `shop`. */
 export interface SourceServer {
   readonly container: Container;
+  readonly image: string;
   readonly volume: string;
   /** The connection string, as a user types it. */
   readonly address: string;
@@ -24,17 +24,17 @@ export interface SourceServer {
 /** The server is removed with the cluster. */
 export async function startSourceServer(cluster: TestCluster, ...options: readonly string[]): Promise<SourceServer> {
   const engine = new Docker();
-  await ensureImage(engine);
+  const image = await provideImage(engine);
   const port = await freePorts();
-  const [name, volume] = [`${cluster.name}-former-${port}`, `${cluster.name}-former-${port}`];
+  const name = `${cluster.name}-source-${port}`;
   const handle = await engine.createContainer({
     name,
-    Image: sourceImage,
+    Image: image,
     Cmd: ["postgres", ...options],
     Env: ["POSTGRES_USER=shop", `POSTGRES_PASSWORD=${sourcePassword}`],
     HostConfig: {
       PortBindings: { "5432/tcp": [{ HostIp: "127.0.0.1", HostPort: `${port}` }] },
-      Binds: [`${volume}:/var/lib/postgresql/data`],
+      Binds: [`${name}:/var/lib/postgresql/data`],
     },
     ExposedPorts: { "5432/tcp": {} },
   });
@@ -52,14 +52,13 @@ export async function startSourceServer(cluster: TestCluster, ...options: readon
   });
   await client.query(readFileSync(join(folder, "shop.sql"), "utf8"));
   await client.end();
-  return { container: new Container(name), volume, address, connect };
+  return { container: new Container(name), image, volume: name, address, connect };
 }
 
-async function ensureImage(engine: Docker): Promise<void> {
-  try {
-    await engine.getImage(sourceImage).inspect();
-  } catch (error) {
-    if (!hasStatusCode(error, 404)) throw error;
-    await runCommand("sh", [join(folder, "build.sh"), hostMirrors().archive]);
-  }
+/** The official image if the Engine has it, as in the workflows. Otherwise an imitation, under a name that no user would run. */
+async function provideImage(engine: Docker): Promise<string> {
+  const [official, imitation] = ["postgres:15", "postgres-cluster-source"];
+  if (await imageId(engine, official)) return official;
+  await buildImage(engine, { name: imitation, build: { context: folder } }, () => {});
+  return imitation;
 }

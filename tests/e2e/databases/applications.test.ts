@@ -26,12 +26,12 @@ beforeAll(async () => {
     slots: [{ name: "debezium" }],
   });
   url = await cluster.connectionString();
-  const packages = ["pg", "pg-logical-replication", "sequelize", "sequelize-cli"];
+  const packages = ["pg@8.23.1", "pg-logical-replication@2.7.0", "sequelize@6.37.8", "sequelize-cli@6.6.5"];
   await execute("npm", ["install", "--prefix", folder, "--no-audit", "--no-fund", ...packages]);
 });
 afterAll(async () => {
   rmSync(folder, { recursive: true });
-  await cluster[Symbol.asyncDispose]();
+  await cluster?.[Symbol.asyncDispose]();
 });
 
 async function query(connectionString: string, ...statements: readonly string[]) {

@@ -9,7 +9,7 @@ import { withConnection } from "../../../src/postgres/connections.ts";
 import { runCommand } from "../../../src/util/subprocess.ts";
 import { startCluster, type TestCluster } from "../../support/cluster.ts";
 import { query } from "../../support/query.ts";
-import { type SourceServer, sourceImage, sourcePassword, startSourceServer } from "../../support/sourceServer.ts";
+import { type SourceServer, sourcePassword, startSourceServer } from "../../support/sourceServer.ts";
 import { until } from "../../support/until.ts";
 
 let cluster: TestCluster;
@@ -186,7 +186,7 @@ test("a database under write load is replicated until the cutover, and loses no 
   };
   await expect(insert()).rejects.toThrow(/read-only/);
   const reopen = result.next.split("if you roll back: ")[1];
-  const dockerArgs = ["run", "--rm", "--network", "host", "--env", "PGPASSWORD", sourceImage, "sh", "-c", reopen];
+  const dockerArgs = ["run", "--rm", "--network", "host", "--env", "PGPASSWORD", oldServer.image, "sh", "-c", reopen];
   await runCommand("docker", dockerArgs, { env: { ...process.env, PGPASSWORD: sourcePassword } });
   expect(await insert()).toEqual([]);
 });
@@ -246,7 +246,7 @@ test("a plain dump and the volume of a stopped server are imported, and unusable
       "--rm",
       `--volume=${oldServer.volume}:/data`,
       "--entrypoint=sh",
-      sourceImage,
+      oldServer.image,
       "-c",
       script,
     ]);

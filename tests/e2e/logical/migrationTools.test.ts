@@ -1,9 +1,12 @@
-import { execFileSync, spawnSync } from "node:child_process";
+import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import pg from "pg";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { buildImage } from "../../../src/docker/buildImage.ts";
+import { engineAt } from "../../../src/docker/engine.ts";
+import { JobContainer } from "../../../src/docker/job.ts";
 import { LogicalStack } from "../../support/logical.ts";
 import { until } from "../../support/until.ts";
 
@@ -41,22 +44,13 @@ async function outcome(...tables: readonly string[]): Promise<unknown> {
 const tools = join(import.meta.dirname, "migrations/tools");
 
 test("Django's built-in migrations and an application's are replicated", async () => {
-  const python = "/usr/bin/python3";
-  if (spawnSync(python, ["-c", "import django, psycopg2"]).status !== 0) {
-    execFileSync("apt-get", ["install", "-y", "python3-django", "python3-psycopg2"], { stdio: "ignore" });
-  }
-  const folder = join(tools, "django");
-  const env = {
-    ...process.env,
-    DATABASE_URL: url,
-    DJANGO_SETTINGS_MODULE: "settings",
-    PYTHONDONTWRITEBYTECODE: "1",
-    PYTHONPATH: folder,
-  };
-  const django = (...args: readonly string[]) => execFileSync(python, ["-m", "django", ...args], { cwd: folder, env });
-  django("migrate", "shop", "0001");
+  const image = "postgres-cluster-django";
+  await buildImage(engineAt(), { name: image, build: { context: join(tools, "django") } }, () => {});
+  await using job = await JobContainer.start({ stack: stack.cluster.name, purpose: "django", image, network: "host" });
+  const django = (...args: readonly string[]) => job.run(["env", `DATABASE_URL=${url}`, "django-admin", ...args]);
+  await django("migrate", "shop", "0001");
   await asOwner("insert into shop_tag (name) values ('written between two migrations')");
-  django("migrate");
+  await django("migrate");
   await asOwner("update shop_product set price = price + 1; delete from shop_label where id = 1");
   expect(await outcome("shop_product")).toEqual([[], [50]]);
 });
@@ -64,7 +58,7 @@ test("Django's built-in migrations and an application's are replicated", async (
 test("migrations by Knex, Sequelize and TypeORM are replicated", async () => {
   const folder = mkdtempSync(join(tmpdir(), "migration-tools-"));
   try {
-    const packages = ["knex", "pg", "reflect-metadata", "sequelize", "typeorm"];
+    const packages = ["knex@3.3.0", "pg@8.23.1", "reflect-metadata@0.2.2", "sequelize@6.37.8", "typeorm@1.1.4"];
     execFileSync("npm", ["install", "--no-audit", "--no-fund", "--prefix", folder, ...packages], { stdio: "ignore" });
     execFileSync(process.execPath, [join(tools, "node.cjs"), folder], { env: { ...process.env, DATABASE_URL: url } });
   } finally {

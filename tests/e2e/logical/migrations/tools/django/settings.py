@@ -41,6 +41,6 @@ TEMPLATES = [
         },
     }
 ]
-SECRET_KEY = "of no use to anybody"
+SECRET_KEY = "only for tests"
 DEFAULT_AUTO_FIELD = "django.db.models.BigAutoField"
 USE_TZ = True
