@@ -1,11 +1,10 @@
-import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { Container } from "../../../src/docker/container.ts";
 import type { Report } from "../../../src/health/report.ts";
 import { startCluster, type TestCluster } from "../../support/cluster.ts";
-import { environmentOfCopy } from "../../support/environment.ts";
 import { query } from "../../support/query.ts";
+import { installStandIns } from "../../support/standIns.ts";
 import { until } from "../../support/until.ts";
 
 /** A remedy must not depend on what is broken: an operator who runs the commands that `status` or `verify` prints gets a healthy cluster. */
@@ -17,13 +16,6 @@ beforeAll(async () => {
   await cluster.sql(await cluster.primary(), "create table kept as select generate_series(1, 1000) as id", "app");
 });
 afterAll(() => cluster?.[Symbol.asyncDispose]());
-
-/** Runs a line as a user types it, in the folder of the stack. */
-const type = (line: string) =>
-  new Promise<string>((resolve) => {
-    const options = { cwd: cluster.directory, env: environmentOfCopy(), maxBuffer: 2 ** 26 };
-    execFile("bash", ["-c", line], options, (_error, stdout, stderr) => resolve(stdout + stderr));
-  });
 
 /** The first command of each remedy in a report. */
 const commandsIn = (printed: string): string[] =>
@@ -39,7 +31,8 @@ async function applyRemedies(verb: "status" | "verify"): Promise<readonly string
     expect(command, `no remedy with a command in:\n${stdout}`).toBeDefined();
     expect(commands, `the remedy did not repair the fault:\n${stdout}`).not.toContain(command);
     commands.push(command!);
-    process.stdout.write(`${command}\n${(await type(command!)).split("\n").slice(-12).join("\n")}\n`);
+    // The command may fail for another fault, whose remedy comes next.
+    await cluster.paste(command!).catch(({ message }) => process.stdout.write(`${message}\n`));
   }
   const rows = await cluster.sql(await cluster.primary(), "select count(*)::int as rows from kept", "app");
   expect(rows).toEqual([{ rows: 1000 }]);
@@ -55,7 +48,7 @@ async function expectRepairedBy(command: string): Promise<void> {
   const wait = { timeout: 90_000, interval: 4_000 };
   const report = await until(fault, { ...wait, onTimeout: () => new Error("`status` reports no fault") });
   expect(commandsIn(report)[0], report).toBe(command);
-  await type(command);
+  await cluster.paste(command);
   const isHealthy = async () => (await fault()) === undefined || undefined;
   await until(isHealthy, {
     ...wait,
@@ -63,37 +56,34 @@ async function expectRepairedBy(command: string): Promise<void> {
   });
 }
 
-/** Runs a command with a shifted clock in the process that creates certificates. The containers' clock stays correct. */
+/**
+ * Runs a command with a shifted clock in the process that creates certificates. The containers' clock stays correct. Only the stand-ins
+ * for Pulumi's plugins allow that, so the command uses those even where the official plugins are installed.
+ */
 async function withClockMovedBy(seconds: number, verb: string, ...options: readonly string[]) {
+  const home = await installStandIns(join(cluster.directory, ".pulumi-stand-ins"));
   const preload = join(import.meta.dirname, "../../support/clockOfPlugins.mjs");
-  Object.assign(process.env, { CLOCK_OF_PLUGINS: `${seconds}`, NODE_OPTIONS: `--import=${preload}` });
+  cluster.before = ["env", `PULUMI_HOME=${home}`, `CLOCK_OF_PLUGINS=${seconds}`, `NODE_OPTIONS=--import=${preload}`];
   try {
     return await cluster.try(verb, ...options);
   } finally {
-    delete process.env.CLOCK_OF_PLUGINS;
-    delete process.env.NODE_OPTIONS;
+    cluster.before = [];
   }
 }
 
 const year = 365 * 86_400;
-/** Several `up` in a row, and a wait for a certificate to expire. */
-const longTimeout = { timeout: 20 * 60_000 };
 
-test(
-  "a certificate that is not valid yet, because of clock skew, does not replace a valid one",
-  longTimeout,
-  async () => {
-    const { exitCode, stdout, stderr } = await withClockMovedBy(600, "rotate", "--certificates");
-    expect(exitCode).not.toBe(0);
-    const output = stdout + stderr;
-    expect(output).toContain("This machine's clock is 10 min ahead of the cluster's");
-    expect((await cluster.verify()).ok).toBe(true);
-    const [, advice] = /Correct the clock, then: (.*)/.exec(output)!;
-    expect(await type(advice!)).toContain("replication works");
-  },
-);
+test("a certificate that is not valid yet, because of clock skew, does not replace a valid one", async () => {
+  const { exitCode, stdout, stderr } = await withClockMovedBy(600, "rotate", "--certificates");
+  expect(exitCode).not.toBe(0);
+  const output = stdout + stderr;
+  expect(output).toContain("This machine's clock is 10 min ahead of the cluster's");
+  expect((await cluster.verify()).ok).toBe(true);
+  const [, advice] = /Correct the clock, then: (.*)/.exec(output)!;
+  expect(await cluster.paste(advice!)).toContain("replication works");
+});
 
-test("the remedy for an expired certificate renews it", longTimeout, async () => {
+test("the remedy for an expired certificate renews it", async () => {
   const left = 180; // enough to roll it out
   await withClockMovedBy(left - year, "rotate", "--certificates");
   const isDown = async () => (await cluster.try("status")).stdout.includes("the certificate has expired") || undefined;
@@ -106,46 +96,38 @@ test("the remedy for an expired certificate renews it", longTimeout, async () =>
   expect(await applyRemedies("status")).toEqual([`npm run up -- --stack ${cluster.name}`]);
 });
 
-test(
-  "the remedies repair a damaged proxy configuration, an arbiter without its data, and a password that was changed by hand",
-  longTimeout,
-  async () => {
-    await cluster.sql(await cluster.primary(), "alter role app password 'another'");
-    const { plan } = cluster;
-    const jobContainer = `docker run --rm --user root -v ${plan.configVolume}:/config --entrypoint sh`;
-    const { Image } = (await cluster.container("proxy").inspect())!;
-    await type(`${jobContainer} ${Image} -c ': > /config/haproxy.cfg'`);
-    await cluster.container("proxy").handle.restart();
-    await cluster.container("arbiter").handle.remove({ force: true });
-    await cluster.removeVolume("arbiter");
-    await applyRemedies("verify");
-  },
-);
+test("the remedies repair a damaged proxy configuration, an arbiter without its data, and a password that was changed by hand", async () => {
+  await cluster.sql(await cluster.primary(), "alter role app password 'another'");
+  const { plan } = cluster;
+  const jobContainer = `docker run --rm --user root -v ${plan.configVolume}:/config --entrypoint sh`;
+  const { Image } = (await cluster.container("proxy").inspect())!;
+  await cluster.paste(`${jobContainer} ${Image} -c ': > /config/haproxy.cfg'`);
+  await cluster.container("proxy").handle.restart();
+  await cluster.container("arbiter").handle.remove({ force: true });
+  await cluster.removeVolume("arbiter");
+  expect(await applyRemedies("verify")).not.toEqual([]);
+});
 
-test(
-  "a CA rotation names an application that trusts only the previous CA, instead of locking it out",
-  longTimeout,
-  async () => {
-    const name = `${cluster.name}-application`;
-    const { Image } = (await cluster.container("proxy").inspect())!;
-    const file = `${cluster.directory}/.postgres-cluster/${cluster.name}/ca.crt`;
-    const mount = `-v ${file}:/etc/postgres-cluster/ca.crt:ro --entrypoint sleep`;
-    await type(`docker run -d --name ${name} --network ${cluster.name} ${mount} ${Image} infinity`);
-    // As earlier versions wrote it: the container keeps the old file.
-    await type(`cp ${file} ${file}.new && mv ${file}.new ${file}`);
-    await cluster.run("rotate", "--ca");
-    const { exitCode, stdout, stderr } = await cluster.try("rotate", "--ca", "--finish");
-    expect(exitCode).not.toBe(0);
-    const [, restart, up] = /First:\n +(.*)\n +Then: (.*)/.exec(stdout + stderr)!;
-    expect(restart).toBe(`docker restart ${name}`);
-    await type(restart!);
-    expect(await type(up!)).toContain("replication works");
-    const string = await cluster.pulumi("stack", "output", "containerConnectionString", "--show-secrets");
-    expect(await type(`docker exec ${name} psql '${string.trim()}' -XAtc 'select current_user'`)).toBe("app\n");
-  },
-);
+test("a CA rotation names an application that trusts only the previous CA, instead of locking it out", async () => {
+  const name = `${cluster.name}-application`;
+  const { Image } = (await cluster.container("proxy").inspect())!;
+  const file = `${cluster.directory}/.postgres-cluster/${cluster.name}/ca.crt`;
+  const mount = `-v ${file}:/etc/postgres-cluster/ca.crt:ro --entrypoint sleep`;
+  await cluster.paste(`docker run -d --name ${name} --network ${cluster.name} ${mount} ${Image} infinity`);
+  // As earlier versions wrote it: the container keeps the old file.
+  await cluster.paste(`cp ${file} ${file}.new && mv ${file}.new ${file}`);
+  await cluster.run("rotate", "--ca");
+  const { exitCode, stdout, stderr } = await cluster.try("rotate", "--ca", "--finish");
+  expect(exitCode).not.toBe(0);
+  const [, restart, up] = /First:\n +(.*)\n +Then: (.*)/.exec(stdout + stderr)!;
+  expect(restart).toBe(`docker restart ${name}`);
+  await cluster.paste(restart!);
+  expect(await cluster.paste(up!)).toContain("replication works");
+  const string = await cluster.pulumi("stack", "output", "containerConnectionString", "--show-secrets");
+  expect(await cluster.paste(`docker exec ${name} psql '${string.trim()}' -XAtc 'select current_user'`)).toBe("app\n");
+});
 
-test("passwords are not rotated while a fault would keep the new ones out of the outputs", longTimeout, async () => {
+test("passwords are not rotated while a fault would keep the new ones out of the outputs", async () => {
   await cluster.shell("pg-1", `psql -c "alter system set work_mem = '9MB'" -c 'select pg_reload_conf()'`);
   const { exitCode, stderr } = await cluster.try("rotate", "--passwords");
   expect([exitCode, stderr]).toEqual([1, expect.stringContaining("has to stay 1")]);
@@ -157,12 +139,12 @@ test("passwords are not rotated while a fault would keep the new ones out of the
     return query(string.trim(), "select current_user");
   };
   expect(await logIn()).toEqual([{ current_user: "app" }]);
-  await type(commandsIn(stderr)[0]!);
+  await cluster.paste(commandsIn(stderr)[0]!);
   await cluster.run("rotate", "--passwords");
   expect(await logIn()).toEqual([{ current_user: "app" }]);
 });
 
-test("after an `up` whose verification has failed, `verify` checks what that `up` added", longTimeout, async () => {
+test("after an `up` whose verification has failed, `verify` checks what that `up` added", async () => {
   const { nodes } = cluster.plan;
   await cluster.shell("pg-1", `psql -c "alter system set work_mem = '9MB'" -c 'select pg_reload_conf()'`);
   cluster.configure({ nodes: [...nodes.map(({ name }) => ({ name })), { name: "pg-3" }], roles: [{ name: "late" }] });
@@ -172,25 +154,21 @@ test("after an `up` whose verification has failed, `verify` checks what that `up
   expect((await applyRemedies("verify")).at(-1)).toContain("npm run up");
 });
 
-test(
-  "a node's removal has failed, and that node is then elected: the advised `up` removes it",
-  longTimeout,
-  async () => {
-    const primary = await cluster.primary();
-    const setting = (statement: string) =>
-      cluster.shell(primary, `psql -c "alter system ${statement}" -c 'select pg_reload_conf()'`);
-    await setting("set work_mem = '9MB'");
-    cluster.configure({ nodes: [{ name: "pg-1" }, { name: "pg-2" }] });
-    expect((await cluster.try("up", "--yes")).exitCode).not.toBe(0);
-    await setting("reset work_mem");
-    await cluster.shell(primary, "patronictl switchover --candidate pg-3 --force");
-    expect((await cluster.try("status")).stdout).toContain("pg-3 is the primary, but no longer in the stack file");
-    expect(await applyRemedies("status")).toEqual([`npm run up -- --stack ${cluster.name}`]);
-    expect(await new Container(`${cluster.name}-pg-3`).inspect()).toBeUndefined();
-  },
-);
+test("a node's removal has failed, and that node is then elected: the advised `up` removes it", async () => {
+  const primary = await cluster.primary();
+  const setting = (statement: string) =>
+    cluster.shell(primary, `psql -c "alter system ${statement}" -c 'select pg_reload_conf()'`);
+  await setting("set work_mem = '9MB'");
+  cluster.configure({ nodes: [{ name: "pg-1" }, { name: "pg-2" }] });
+  expect((await cluster.try("up", "--yes")).exitCode).not.toBe(0);
+  await setting("reset work_mem");
+  await cluster.shell(primary, "patronictl switchover --candidate pg-3 --force");
+  expect((await cluster.try("status")).stdout).toContain("pg-3 is the primary, but no longer in the stack file");
+  expect(await applyRemedies("status")).toEqual([`npm run up -- --stack ${cluster.name}`]);
+  expect(await new Container(`${cluster.name}-pg-3`).inspect()).toBeUndefined();
+});
 
-test("the remedies repair a hung Patroni on a standby, and a hung PostgreSQL on the primary", longTimeout, async () => {
+test("the remedies repair a hung Patroni on a standby, and a hung PostgreSQL on the primary", async () => {
   const primary = await cluster.primary();
   const standby = cluster.plan.nodes.find(({ name }) => name !== primary)!.name;
   const restart = (node: string) => `docker restart -t 10 ${cluster.container(node).name}`;

@@ -7,7 +7,8 @@ import { connect, createServer } from "node:tls";
 import Docker from "dockerode";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { until } from "../../../../src/util/until.ts";
-import { givenHome, hasStandIns, installStandIns, stepOn, TemporaryProject } from "./project.ts";
+import { givenHome, hasStandIns, installStandIns } from "../../../support/standIns.ts";
+import { stepOn, TemporaryProject } from "./project.ts";
 
 // The same tests pass with the official plugins, in a PULUMI_HOME that has them: they are the reference.
 const engine = new Docker();

@@ -4,32 +4,11 @@ import { existsSync } from "node:fs";
 import { mkdir, mkdtemp, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { cliIn, projectPulumiHome } from "../../../../src/toolchain/pulumi.ts";
-import { pulumiVersion, resourcePlugins } from "../../../../src/util/project.ts";
+import { cliIn } from "../../../../src/toolchain/pulumi.ts";
 import { until } from "../../../../src/util/until.ts";
-import { installPlugins } from "../../../../tools/offline-pulumi/plugins/install.ts";
+import { givenHome } from "../../../support/standIns.ts";
 
 const root = join(import.meta.dirname, "../../../..");
-
-/** The caller's PULUMI_HOME if it has a CLI, official plugins or not; else the project's own. */
-export function givenHome(): string {
-  const home = [process.env.PULUMI_HOME ?? "", projectPulumiHome(root)].find((folder) => existsSync(cliIn(folder)));
-  if (home === undefined) throw new Error("there is no Pulumi CLI: `npm test` sets one up, or set PULUMI_HOME");
-  return home;
-}
-
-/** The stand-ins are scripts, the official plugins are not. */
-export async function hasStandIns(home: string): Promise<boolean> {
-  const { version } = resourcePlugins[0]!;
-  const plugin = await readFile(join(home, `plugins/resource-docker-v${version}/pulumi-resource-docker`));
-  return plugin.subarray(0, 2).toString() === "#!";
-}
-
-export async function installStandIns(home: string): Promise<string> {
-  const cli = cliIn(givenHome());
-  await installPlugins({ home, cli, pulumiVersion, plugins: resourcePlugins, node: process.execPath });
-  return home;
-}
 
 /** A step of the engine, from its event log. */
 export interface Step {
