@@ -1,6 +1,9 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
+import { imageOf } from "../../src/docker/buildImage.ts";
+import { distributeImage } from "../../src/docker/distributeImage.ts";
+import { engineAt } from "../../src/docker/engine.ts";
 import type { Account, WitnessOptions } from "../../src/operations/drill/witness.ts";
 import { ServerUnavailable } from "../../src/postgres/connections.ts";
 import { projectDir } from "../../src/util/project.ts";
@@ -10,7 +13,10 @@ import { until } from "./until.ts";
 
 const port = 5440;
 
-/** A cluster in mode quorum over simulated hosts: `pg-1` is on host 1, and so on. */
+/**
+ * A cluster in mode quorum over simulated hosts: `pg-1` is on host 1, and so on. The hosts have the image before the first `up`;
+ * the tests that use `Hosts` directly cover its distribution.
+ */
 export class ClusterOnHosts implements AsyncDisposable {
   readonly hosts: Hosts;
   readonly cluster: TestCluster;
@@ -31,7 +37,7 @@ export class ClusterOnHosts implements AsyncDisposable {
     sites: readonly string[] = [],
   ): Promise<ClusterOnHosts> {
     const all = Array.from({ length: count }, (_, index) => index + 1);
-    const hosts = await Hosts.start(count);
+    const hosts = await Hosts.start(1);
     try {
       const cluster = await TestCluster.create({
         mode: "quorum",
@@ -45,6 +51,9 @@ export class ClusterOnHosts implements AsyncDisposable {
         nodes: all.slice(0, nodes).map((host) => ({ name: `pg-${host}`, host: `h${host}` })),
         ...config,
       });
+      await distributeImage(engineAt(hosts.docker(1)), imageOf(cluster.spec), [], () => {});
+      for (const host of all.slice(1)) hosts.copyImages(1, host);
+      await Promise.all(all.slice(1).map((host) => hosts.boot(host)));
       cluster.before = hosts.fromOutside;
       await cluster.start();
       return new ClusterOnHosts(hosts, cluster, all.slice(0, nodes));

@@ -1,6 +1,6 @@
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, openSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, openSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { engineAt } from "../../src/docker/engine.ts";
@@ -110,6 +110,22 @@ export class Hosts implements Disposable {
         );
     const onTimeout = () => new Error(readFileSync(`${this.folder}/${host}.log`, "utf8").slice(-2000));
     await until(answers, { timeout: 60_000, onTimeout });
+  }
+
+  /**
+   * Gives a host that has never run the images of an idle host. Hard links take a second, and `docker load` half a minute of CPU time.
+   * With containerd's image store, which is a database, nothing is copied.
+   */
+  copyImages(from: number, to: number): void {
+    if (!existsSync(`${this.folder}/${from}/overlay2`)) return;
+    mkdirSync(`${this.folder}/${to}`);
+    run(
+      "cp",
+      "--archive",
+      "--link",
+      ...["image", "overlay2"].map((each) => `${this.folder}/${from}/${each}`),
+      `${this.folder}/${to}`,
+    );
   }
 
   /** A power failure. The host's link goes down first; otherwise the kernel would reset the connections of its peers. */
