@@ -93,7 +93,6 @@ test("etcd loses all of its data: the primary is unchanged, and the next failove
 });
 
 test("defaults under which a standby rejects every query stop neither a failover nor `up`", async () => {
-  await using cluster = await startCluster("quorum");
   for (const name of ["pg-1", "pg-2", "pg-3"]) {
     await cluster.sql(name, "alter system set default_transaction_isolation = 'serializable'");
     await cluster.sql(name, "select pg_reload_conf()");
@@ -114,7 +113,6 @@ test("defaults under which a standby rejects every query stop neither a failover
 });
 
 test("`up` recreates all node containers, although no node can become the primary without the others", async () => {
-  await using cluster = await startCluster("quorum");
   if ((await cluster.primary()) !== "pg-3") await cluster.run("switchover", "--to", "pg-3");
   await cluster.sql("pg-3", "create table t as select 1 as id", "app");
   await Promise.all(["pg-1", "pg-2", "pg-3"].map((name) => cluster.container(name).handle.remove({ force: true })));

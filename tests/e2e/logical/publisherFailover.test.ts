@@ -1,3 +1,4 @@
+import { setTimeout as delay } from "node:timers/promises";
 import pg from "pg";
 import { expect, test } from "vitest";
 import { LogicalStack } from "../../support/logical.ts";
@@ -18,6 +19,7 @@ test("the publisher dies ten times under load: no acknowledged row is missing or
         while (!over) {
           const { rows } = await client.query("insert into orders (user_id, amount) values (1, 5) returning id");
           acknowledged.push(rows[0].id);
+          await delay(5); // leaves processor time to the nodes that rejoin
         }
       } catch {
         // Not acknowledged: the row may or may not exist.

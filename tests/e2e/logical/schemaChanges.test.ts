@@ -204,8 +204,7 @@ test("the owner cannot drop the objects that replicate DDL, not even with `drop 
   expect(await stack.faults()).toEqual([]);
 });
 
-test("in mode logical, triggers that a schema file fires run with the owner's privileges and search_path", async () => {
-  await using stack = await LogicalStack.start();
+test("triggers that a schema file fires run with the owner's privileges and search_path", async () => {
   await stack.onPublisher("alter database app set search_path = shop, public");
   stack.declare(
     "guests.sql",
