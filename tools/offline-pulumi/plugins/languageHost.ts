@@ -20,6 +20,7 @@ export class LanguageHost implements PluginServices {
   readonly #cancelled = new AbortController();
   readonly #running = new Set<Promise<unknown>>();
   readonly #shared = new SharedPlugins();
+  #offered: Promise<void> | undefined;
 
   constructor(version: string, engineAddress: string) {
     this.#version = version;
@@ -33,12 +34,16 @@ export class LanguageHost implements PluginServices {
         return new language.LanguageHandshakeResponse();
       },
       getPluginInfo: () => new plugin.PluginInfo().setVersion(this.#version),
-      getRequiredPackages: (request: messages.GetRequiredPackagesRequest) =>
-        new language.GetRequiredPackagesResponse().setPackagesList(
-          requiredPlugins(request.getInfo()?.getProgramDirectory() ?? ".").map(({ name, version, server }) =>
+      getRequiredPackages: async (request: messages.GetRequiredPackagesRequest) => {
+        const plugins = requiredPlugins(request.getInfo()?.getProgramDirectory() ?? ".");
+        this.#offered ??= this.#share(plugins);
+        await this.#offered;
+        return new language.GetRequiredPackagesResponse().setPackagesList(
+          plugins.map(({ name, version, server }) =>
             new plugin.PackageDependency().setKind("resource").setName(name).setVersion(version).setServer(server),
           ),
-        ),
+        );
+      },
       getProgramDependencies: (request: messages.GetProgramDependenciesRequest) =>
         new language.GetProgramDependenciesResponse().setDependenciesList(
           installedPackages(request.getInfo()?.getProgramDirectory() ?? ".").map(({ name = "", version = "" }) =>
@@ -51,7 +56,6 @@ export class LanguageHost implements PluginServices {
       run: async (request: messages.RunRequest) => {
         const program = runProgram(request, this.#engineAddress, this.#cancelled.signal);
         this.#running.add(program);
-        this.#share(request.getInfo()?.getProgramDirectory() ?? ".");
         const { error = "", bail = false } = await program.finally(() => this.#running.delete(program));
         return new language.RunResponse().setError(error).setBail(bail);
       },
@@ -75,16 +79,18 @@ export class LanguageHost implements PluginServices {
   }
 
   /**
-   * Serves the resource plugins from this process, normally before the program registers its first resource. A plugin
-   * script that runs too early, or finds no offer, starts its own process.
+   * Serves the resource plugins from this process. The engine asks for the required packages before it starts any plugin, also for
+   * the refresh that precedes the program. A plugin script that finds no offer starts its own process.
    */
-  #share(programDirectory: string): void {
+  async #share(plugins: readonly { readonly name: string; readonly version: string }[]): Promise<void> {
     const home = process.env.PULUMI_HOME;
     if (home === undefined) return;
-    for (const { name, version } of requiredPlugins(programDirectory)) {
-      const offered = this.#shared.offer(home, this.#engineAddress, name, version.slice(1));
-      offered.catch((error) => process.stderr.write(`${name}: ${(error as Error).message}\n`));
-    }
+    const offers = plugins.map(({ name, version }) =>
+      this.#shared
+        .offer(home, this.#engineAddress, name, version.slice(1))
+        .catch((error) => process.stderr.write(`${name}: ${(error as Error).message}\n`)),
+    );
+    await Promise.all(offers);
   }
 }
 

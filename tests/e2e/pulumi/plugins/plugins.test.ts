@@ -209,6 +209,14 @@ describe("command and the language host", () => {
   });
 });
 
+test("the stand-ins share the language host's process, also when a refresh starts them before the program", async () => {
+  await using project = await TemporaryProject.create();
+  project.home = await installStandIns(join(project.directory, "home"));
+  await project.run("up", "good");
+  await project.run("up", "parent", "--refresh");
+  expect((await project.outputs()).parent).toContain("main.ts nodejs");
+});
+
 /** A machine may gain or lose access to the official plugins. */
 describe.skipIf(standIns)("a state is handed over without a change", () => {
   test.each(["to the official plugins", "to the stand-ins"])("%s", async (direction) => {

@@ -129,6 +129,7 @@ const programs: Record<string, () => unknown> = {
   good: () => void new command.local.Command("failing", { create: "exit $FAIL", environment: { FAIL: "0" } }),
   bad: () =>
     void new command.local.Command("failing", { create: "echo why >&2; exit $FAIL", environment: { FAIL: "3" } }),
+  parent: () => ({ parent: new command.local.Command("parent", { create: "ps -o args= -p $PPID" }).stdout }),
   endless: () => void new command.local.Command("endless", { create: waiting, logging: "stderr" }),
   unsupported: () => void new docker.Network("network", { name: `${prefix}-x`, internal: true }),
   taken: () => {

@@ -110,14 +110,14 @@ export class TemporaryProject implements AsyncDisposable {
 
   /** The recorded resources, and the state's text with encrypted secrets. */
   async state(): Promise<{ text: string; resource(name: string): RecordedResource | undefined }> {
-    const text = await this.pulumi("", "stack", "export");
+    const text = await this.pulumi("", "stack", "export", "--stack", "test");
     const resources: (RecordedResource & { urn: string })[] = JSON.parse(text).deployment.resources ?? [];
     return { text, resource: (name) => resources.find(({ urn }) => urn.endsWith(`::${name}`)) };
   }
 
   // biome-ignore lint/suspicious/noExplicitAny: the outputs of one step of the program
   async outputs(): Promise<any> {
-    return JSON.parse(await this.pulumi("", "stack", "output", "--json", "--show-secrets")).outputs;
+    return JSON.parse(await this.pulumi("", "stack", "output", "--stack", "test", "--json", "--show-secrets")).outputs;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
