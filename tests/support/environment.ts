@@ -11,3 +11,12 @@ export function environmentOfCopy(): NodeJS.ProcessEnv {
     PULUMI_CREDENTIALS_PATH: join(projectDir, "node_modules", ".cache", "no-login"),
   };
 }
+
+/** Only the variables by which this machine reaches Docker and the registries, and a PATH without this checkout. */
+export function environmentOfNewUser(): NodeJS.ProcessEnv {
+  const kept = Object.entries(process.env).filter(([name]) =>
+    /^DOCKER_HOST$|_proxy$|^NODE_EXTRA_CA_CERTS$|^SSL_CERT/i.test(name),
+  );
+  const path = process.env.PATH!.split(":").filter((folder) => !folder.startsWith(projectDir));
+  return { ...Object.fromEntries(kept), PATH: path.join(":") };
+}

@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect } from "vitest";
-import { projectDir } from "../../src/util/project.ts";
 import { freePorts } from "./cluster.ts";
+import { environmentOfNewUser } from "./environment.ts";
 
 /** An empty folder, and a name that prefixes all Docker resources created from it. */
 export class Folder implements AsyncDisposable {
@@ -19,9 +19,8 @@ export class Folder implements AsyncDisposable {
 
   /** Runs a script in a clean environment, without this checkout on the PATH. */
   async shell(script: string): Promise<string> {
-    const PATH = process.env.PATH!.split(":").filter((folder) => !folder.startsWith(projectDir));
-    const { HOME, DOCKER_HOST, PULUMI_CREDENTIALS_PATH } = process.env;
-    const env = { HOME, PULUMI_CREDENTIALS_PATH, ...(DOCKER_HOST && { DOCKER_HOST }), PATH: PATH.join(":") };
+    const { HOME, PULUMI_CREDENTIALS_PATH } = process.env;
+    const env = { ...environmentOfNewUser(), HOME, PULUMI_CREDENTIALS_PATH };
     const options = { cwd: this.path, env, maxBuffer: 2 ** 26 };
     try {
       return (await promisify(execFile)("bash", ["-ec", script], options)).stdout;

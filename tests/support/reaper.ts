@@ -40,6 +40,8 @@ const listed = () =>
   docker.listImages().catch((error) => (error.statusCode === 500 ? undefined : Promise.reject(error)));
 const images = await until(listed, { timeout: 30_000, onTimeout: () => new Error("the Engine does not list images") });
 const tags = images.flatMap(({ RepoTags }) => RepoTags ?? []);
+// The documents' stacks have ordinary names, such as `tutorial`, which the developer's own images may contain too.
+const ownTag = new RegExp(`^(postgres-cluster.*-|miniflux:|shop-web:)${stack}(-|$)`);
 // One after the other: two may be names of one image.
-for (const tag of tags.filter((each) => each.includes(`-${stack}`))) await docker.getImage(tag).remove();
+for (const tag of tags.filter((each) => ownTag.test(each))) await docker.getImage(tag).remove();
 rmSync(directory, { recursive: true, force: true });

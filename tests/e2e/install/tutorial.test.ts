@@ -8,6 +8,7 @@ import Docker from "dockerode";
 import { expect, test } from "vitest";
 import { projectDir } from "../../../src/util/project.ts";
 import { patternOf, type Step, scriptOf, stepsOf } from "../../support/documented.ts";
+import { environmentOfNewUser } from "../../support/environment.ts";
 
 /** The README's quick start and the tutorial, as they are written: in a fresh checkout, with an empty home, and not as root. */
 
@@ -52,7 +53,7 @@ async function runSteps(stack: string, steps: readonly Step[]): Promise<void> {
     const [program, ...args] = [...asOrdinaryUser(home), "bash", "-c", scriptOf(steps)];
     const shell = spawn(program!, args, {
       cwd,
-      env: environmentOf(home),
+      env: { ...environmentOfNewUser(), HOME: home },
       detached: true,
       stdio: ["ignore", "pipe", "inherit"],
     });
@@ -85,13 +86,4 @@ function asOrdinaryUser(home: string): readonly string[] {
   const socket = process.env.DOCKER_HOST?.replace("unix://", "") ?? "/var/run/docker.sock";
   execFileSync("chown", ["-R", "nobody:", home]);
   return ["setpriv", "--reuid=nobody", "--regid=nogroup", `--groups=${statSync(socket).gid}`];
-}
-
-/** A minimal environment: only the variables by which this machine reaches Docker and the registries. */
-function environmentOf(home: string): NodeJS.ProcessEnv {
-  const kept = Object.entries(process.env).filter(([name]) =>
-    /^DOCKER_HOST$|_proxy$|^NODE_EXTRA_CA_CERTS$|^SSL_CERT/i.test(name),
-  );
-  const path = process.env.PATH!.split(":").filter((folder) => !folder.startsWith(projectDir));
-  return { ...Object.fromEntries(kept), HOME: home, PATH: path.join(":") };
 }
