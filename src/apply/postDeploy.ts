@@ -21,7 +21,7 @@ export async function postDeploy(): Promise<void> {
   const recreateLost = isDataLossAllowed();
   const report = await reconcileCluster(plan, secrets, requireEnv("IMAGE"), connections, recreateLost);
   // The next preflight passes this value on as FOUND, so a failure makes the hooks run again.
-  const found = report.ok ? requireEnv("FOUND") : "the last proof has failed";
+  const found = report.ok ? requireEnv("FOUND") : "the last verification failed";
   await writeClusterRecord({ plan, spec, found });
   say(renderReport(report));
   if (!report.ok)

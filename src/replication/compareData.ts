@@ -18,10 +18,10 @@ const tablesQuery = `select format('%I.%I', nspname, relname) as name, pg_table_
 
 /** Counts and hashes all large objects. Reads 1 MiB at a time, so that objects of any size can be read. */
 export const largeObjectsChecksumQuery = `with recursive pieces as (
-    select oid, 0::bigint as place, length(lo_get(oid, 0, 1048576)) as size, md5(lo_get(oid, 0, 1048576)) as hash from pg_largeobject_metadata
-    union all select oid, place + 1048576, length(lo_get(oid, place + 1048576, 1048576)), md5(lo_get(oid, place + 1048576, 1048576))
+    select oid, 0::bigint as start, length(lo_get(oid, 0, 1048576)) as size, md5(lo_get(oid, 0, 1048576)) as hash from pg_largeobject_metadata
+    union all select oid, start + 1048576, length(lo_get(oid, start + 1048576, 1048576)), md5(lo_get(oid, start + 1048576, 1048576))
       from pieces where size = 1048576)
-  select count(distinct oid), coalesce(sum(hashtextextended(concat_ws(' ', oid, place, hash), 0)), 0) from pieces`;
+  select count(distinct oid), coalesce(sum(hashtextextended(concat_ws(' ', oid, start, hash), 0)), 0) from pieces`;
 
 /** Finds columns of type oid, whose values are copied unchanged but no longer name the same objects. Large objects keep their OIDs. */
 export const oidColumns = {

@@ -30,7 +30,7 @@ projectId: ${id} # tells this project's clusters from others of the same name; n
 main: ${main}
 stackConfigDir: configs
 options:
-  refresh: always # a container that is gone shows only when Pulumi looks
+  refresh: always # Pulumi detects a deleted container only in a refresh
 runtime:
   name: nodejs
   options:

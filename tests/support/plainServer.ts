@@ -18,7 +18,7 @@ export async function startPlainServer(
 ): Promise<{ name: string; address: string }> {
   const image = imageOf({ stack: cluster.name, postgres: version });
   await buildImage(new Docker(), image, () => {});
-  const [name, port] = [`${cluster.name}-former-${version}`, await freePorts()];
+  const [name, port] = [`${cluster.name}-source-${version}`, await freePorts()];
   // Since 18, the official image has its volume one folder higher, and its data in one that is named after the version.
   const layout = [`--volume=${name}:/var/lib/postgresql`, `--env=PGDATA=/var/lib/postgresql/${version}/docker`];
   await runCommand("docker", [

@@ -84,16 +84,16 @@ function describeForeignData(
   { foreign, version }: ForeignData,
   image: string,
 ): string {
-  const oldVolume = `${stack}-former`;
+  const oldVolume = `${stack}-old-data`;
   const server = version === "17" ? image : `--user postgres postgres:${version}`;
-  const start = `pg_ctl start -w -D /former/${foreign} -o '-c hba_file=/tmp/hba -c listen_addresses=' >&2`;
+  const start = `pg_ctl start -w -D /old/${foreign} -o '-c hba_file=/tmp/hba -c listen_addresses=' >&2`;
   const load = `db=$(psql -XAtc "select datname from pg_database where datdba <> 10" < /dev/null); exec pg_restore --no-owner --no-acl --role=$db -d $db`;
   return `The volume ${volume} holds data of PostgreSQL ${version} that this project did not create. Nothing was started, and the data is unchanged.
 To migrate it, move it to another volume, create an empty cluster, and copy the content. If the old container had another
 POSTGRES_USER or POSTGRES_DB than postgres, put them after -U and -Fc.
   docker run --rm --user root -v ${volume}:/from -v ${oldVolume}:/to ${image} cp -a /from/. /to && docker volume rm ${volume}
   ${commandLine("up")} --stack ${stack} && ${commandLine("switchover")} --stack ${stack} --to ${name}
-  docker run --rm -v ${oldVolume}:/former ${server} sh -c "echo local all all trust > /tmp/hba; ${start} && pg_dump -U postgres -Fc postgres" | docker exec -i ${container} sh -c '${load}'`;
+  docker run --rm -v ${oldVolume}:/old ${server} sh -c "echo local all all trust > /tmp/hba; ${start} && pg_dump -U postgres -Fc postgres" | docker exec -i ${container} sh -c '${load}'`;
 }
 
 /** For each scope that has data, the node with the newest data. `job` must have the volumes mounted below /volumes. */

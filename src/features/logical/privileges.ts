@@ -9,7 +9,7 @@ export type UnprivilegedQuery = <Row>(query: string, ...values: readonly string[
  * is not a superuser. Side effects are rolled back, so no deferred trigger is left to run at commit either.
  */
 export async function unprivilegedQuery(client: Client): Promise<UnprivilegedQuery> {
-  await client.query(`create or replace function pg_temp.look(query text, arguments text[]) returns setof json
+  await client.query(`create or replace function pg_temp.unprivileged_query(query text, arguments text[]) returns setof json
     language plpgsql security definer as $$
     declare
       each record;
@@ -22,15 +22,19 @@ export async function unprivilegedQuery(client: Client): Promise<UnprivilegedQue
       end;
       return query select unnest(seen);
     end $$;
-    revoke execute on function pg_temp.look from public;
-    alter function pg_temp.look owner to subscriber`);
-  return async (query, ...values) =>
-    (await client.query("select seen from pg_temp.look($1, $2) seen", [query, values])).rows.map(({ seen }) => seen);
+    revoke execute on function pg_temp.unprivileged_query from public;
+    alter function pg_temp.unprivileged_query owner to subscriber`);
+  return async (query, ...values) => {
+    const { rows } = await client.query("select seen from pg_temp.unprivileged_query($1, $2) seen", [query, values]);
+    return rows.map(({ seen }) => seen);
+  };
 }
 
 /** Runs many statements in one round trip and discards their results. Requires an earlier `unprivilegedQuery` on this session. */
 export async function runAllUnprivileged(client: Client, queries: readonly string[]): Promise<void> {
-  await client.query("select count(*) from unnest($1::text[]) query, pg_temp.look(query, null)", [queries]);
+  await client.query("select count(*) from unnest($1::text[]) query, pg_temp.unprivileged_query(query, null)", [
+    queries,
+  ]);
 }
 
 /** A private SQLSTATE, raised to roll back a query's side effects. */

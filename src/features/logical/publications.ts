@@ -279,7 +279,7 @@ export async function withStackKey<T>(key: string, work: () => Promise<T>): Prom
       `${key}: ${message}`,
       ...(detail ? [`  DETAIL: ${detail}`] : []),
       ...(hint ? [`  HINT: ${code === noReplicaIdentity ? `${hint} Or: ${addKeyHint}` : hint}`] : []),
-      ...(where && !/\b(run_statement|look)\(/.test(where) ? [`  CONTEXT: ${where}`] : []),
+      ...(where && !/\b(run_statement|unprivileged_query)\(/.test(where) ? [`  CONTEXT: ${where}`] : []),
     ];
     throw new UserError(lines.join("\n"), { cause: error });
   }

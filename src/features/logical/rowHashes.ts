@@ -46,8 +46,8 @@ export const tablesQuery = `
          (select coalesce(sum(pg_relation_size(relid)), pg_relation_size(relation)) < 1000000 from pg_partition_tree(relation)) as small,
          (select coalesce(jsonb_agg(jsonb_build_object('name', quote_ident(attname), 'type', format_type(atttypid, -1)) order by attnum), '[]')
             from pg_attribute where attrelid = relation and attname = any(names)) as columns,
-         coalesce((select jsonb_agg(jsonb_build_object('name', quote_ident(attname), 'type', format_type(atttypid, -1)) order by place)
-            from unnest(indkey[:indnkeyatts - 1]) with ordinality k(attnum, place) join pg_attribute using (attnum) where attrelid = relation
+         coalesce((select jsonb_agg(jsonb_build_object('name', quote_ident(attname), 'type', format_type(atttypid, -1)) order by ordinal)
+            from unnest(indkey[:indnkeyatts - 1]) with ordinality k(attnum, ordinal) join pg_attribute using (attnum) where attrelid = relation
           having bool_and(attname = any(names))), '[]') as key
     from published join pg_class c on c.oid = relation left join pg_index on indrelid = relation and indisprimary
    order by 1`;

@@ -40,7 +40,7 @@ export function hashInputs(spec: ClusterSpec, resources: readonly RecordedResour
   return hash.digest("hex");
 }
 
-const hashFile = (stack: string) => join(privateDir(projectDir), stack, "settled");
+const hashFile = (stack: string) => join(privateDir(projectDir), stack, "inputs-hash");
 
 export const isUnchanged = (stack: string, hash: string | undefined): boolean =>
   hash !== undefined && ifFileExists(() => readFileSync(hashFile(stack), "utf8")) === hash;

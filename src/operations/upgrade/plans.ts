@@ -17,11 +17,11 @@ export async function readBusiestStatements(server: Server): Promise<readonly St
     const [schema] = await server.values(schemaQuery, database);
     if (schema === undefined) continue;
     const query = `select database, role, query from (
-        select datname as database, rolname as role, query, row_number() over (partition by dbid order by total_exec_time desc) as place
+        select datname as database, rolname as role, query, row_number() over (partition by dbid order by total_exec_time desc) as rank
           from ${schema}.pg_stat_statements join pg_database d on d.oid = dbid join pg_roles r on r.oid = userid
          where rolcanlogin and not rolsuper and rolname !~ '^(backup|subscriber|postgres_cluster_.*)$'
            and query ~* '^(\\s|/\\*.*\\*/|--[^\\n]*)*(select|with|insert|update|delete|merge)\\M') ranked
-      where place <= 20 order by place`;
+      where rank <= 20 order by rank`;
     return server.rows(query, database);
   }
   return undefined;

@@ -139,7 +139,7 @@ async function recoverCutover(stack: string): Promise<void> {
   const { plan, text, other } = readStack(stack);
   if (await withPairs(plan, reopenOneSide)) {
     const switched = readStack(stack, withVersion(stack, text, other!));
-    await writeClusterRecord({ ...switched, found: `PostgreSQL ${other} leads` });
+    await writeClusterRecord({ ...switched, found: `clients were moved to PostgreSQL ${other}` });
     writeStack(stack, switched.text, `postgres is ${other} now`);
   }
   await withPairs(readStack(stack).plan, reconcileReplication);

@@ -95,7 +95,7 @@ test.each(["switchover", "drill --rate 20"])(
       while (!isOver) await create().catch((error) => errors.push(error));
       await create();
       expect((await application.list()).map(({ title }) => title)).toEqual(expect.arrayContaining(acknowledged));
-      // Only a request on a connection to the former primary may fail.
+      // Only a request on a connection to the old primary may fail.
       expect(errors.length, String(errors)).toBeLessThanOrEqual(3);
     });
     const done = command(fault).finally(() => {
