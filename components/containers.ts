@@ -48,12 +48,23 @@ function nodeArgs({ resources }: NodePlan): Partial<docker.ContainerArgs> {
 /** Long enough for a fast shutdown to flush every dirty buffer. A server that is killed earlier needs crash recovery. */
 const stopTimeoutSeconds = 120;
 
+/**
+ * For every connection that a node or the backup container opens. With Linux's defaults, a client that waits for a response notices
+ * only after two hours that the server's host has lost power. PostgreSQL applies `wal_receiver_timeout` only while a standby streams,
+ * not while it logs in or changes timelines, and Patroni's configuration cannot add keepalives to `primary_conninfo`.
+ */
+const tcpKeepalive = {
+  "net.ipv4.tcp_keepalive_time": "10",
+  "net.ipv4.tcp_keepalive_intvl": "10",
+  "net.ipv4.tcp_keepalive_probes": "3",
+};
+
 const megabytes = (bytes: number) => Math.ceil(bytes / 2 ** 20);
 
 /** Pure, so that `preview --against` can compare two revisions without Pulumi or Docker. */
 export function containerArgs(inputs: CommonInputs, planned: ContainerPlan): docker.ContainerArgs {
   const { plan, image, network } = inputs;
-  const { name, container, aliases, ports, cpuShares } = planned;
+  const { name, role, container, aliases, ports, cpuShares } = planned;
   return {
     name: container,
     // Docker's DNS publishes the hostname to the whole network, where an application may have a `proxy` of its own.
@@ -77,6 +88,7 @@ export function containerArgs(inputs: CommonInputs, planned: ContainerPlan): doc
     ...(ports.length > 0 && {
       ports: ports.map(({ address, key: _, ...port }) => ({ ...port, ip: address, protocol: "tcp" })),
     }),
+    ...((role === "node" || role === "backup") && { sysctls: tcpKeepalive }),
     ...(cpuShares && { cpuShares }),
     ...(planned.installs && {
       user: "root",

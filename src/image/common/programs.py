@@ -19,8 +19,6 @@ NO_TIMEOUTS = " ".join(
     f"-c {each}_timeout=0"
     for each in ("idle_in_transaction_session", "idle_session", "lock", "statement", "transaction")
 )
-# For a connection string. Without keepalives, a client that only reads waits two hours before it notices that the server's host is dead.
-KEEPALIVES = "keepalives_idle=10 keepalives_interval=10 keepalives_count=3"
 
 
 class Failure(Exception):

@@ -22,7 +22,7 @@ from typing import Any
 import tablespaces
 from disk_space import NoDiskSpace, require_disk_space
 from files import read_text, write_text
-from programs import KEEPALIVES, Failure, run, run_with_progress
+from programs import Failure, run, run_with_progress
 from repository import info
 from timeline_conflict import read_conflict
 from wal import SEGMENT, History, position
@@ -38,7 +38,6 @@ parser = argparse.ArgumentParser()
 for option in ("scope", "role", "datadir", "connstring", "max-rate", "stanza", "from-backup"):
     parser.add_argument(f"--{option}")
 options = parser.parse_args()
-options.connstring += f" {KEEPALIVES}"
 copy = f"{options.datadir}.new"
 volume = os.path.dirname(copy)
 

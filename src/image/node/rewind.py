@@ -19,7 +19,7 @@ from typing import NoReturn
 
 import tablespaces
 from files import read_text, write_text
-from programs import KEEPALIVES, NO_TIMEOUTS, execute, run
+from programs import NO_TIMEOUTS, execute, run
 from site_topology import topology
 from wal import ARCHIVE_SLOT, MESSAGE_PREFIX, SEGMENT, as_lsn, is_wal_file, position, segment
 from wal_directory import FORCED_FAILOVERS
@@ -35,8 +35,6 @@ OWN_MESSAGE = re.compile(RECORD + f'MESSAGE transactional, prefix "{MESSAGE_PREF
 def main() -> None:
     # Patroni asks for a read-write session, but the new primary may default to read-only: by a parameter, or during an upgrade.
     os.environ["PGOPTIONS"] = f"{os.environ.get('PGOPTIONS', '')} {NO_TIMEOUTS} -c default_transaction_read_only=off"
-    if "--source-server" in arguments:
-        arguments[arguments.index("--source-server") + 1] += f" {KEEPALIVES}"
     data = arguments[arguments.index("-D") + 1]
     divergence = find_divergence()
     if divergence is None:

@@ -122,6 +122,20 @@ test("a site that is cut off but alive is reported as split brain, and steps dow
   await cluster.run("switchover", "--to", "pg-1");
 });
 
+test("standbys that are logging in to the primary when its host loses power reconnect after the reboot", async () => {
+  const primary = await cluster.primary(east);
+  await sites.awaitReplication();
+  await cluster.shell(primary, "kill -STOP $(head -1 /var/lib/postgresql/data/postmaster.pid)");
+  for (const node of west) await cluster.shell(node, "pkill -f '^postgres: .*walreceiver'");
+  // The primary's kernel has acknowledged their SSLRequests (8 unread bytes at port 5432), so they have nothing to send again.
+  const pendingLogins = async () =>
+    Number(await cluster.shell(primary, "grep -c ':1538 .* 01 0*:0*8 ' /proc/net/tcp || true"));
+  await expect.poll(pendingLogins, { timeout: 30_000 }).toBeGreaterThanOrEqual(west.length);
+  sites.hosts.kill(1);
+  await sites.hosts.boot(1);
+  expect(await sites.awaitReplication()).toBeLessThan(3);
+});
+
 test("with fencing, a site that is cut off has stopped writing before the other is promoted", async () => {
   cluster.configure({ siteFencingSeconds: 15 });
   await cluster.up();

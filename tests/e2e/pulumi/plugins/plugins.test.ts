@@ -39,6 +39,7 @@ describe("docker, random and tls", () => {
       SecurityOpt: ["no-new-privileges:true"],
       ReadonlyRootfs: true,
       Tmpfs: { "/scratch": "size=1m" },
+      Sysctls: { "net.ipv4.tcp_keepalive_time": "10" },
       LogConfig: { Type: "json-file", Config: { "max-size": "10m", "max-file": "3" } },
     });
     const volume = `${project.prefix}-volume`;

@@ -47,6 +47,7 @@ function containers() {
       { volumeName: volume.name, containerPath: "/read", readOnly: replacing(true, false) },
     ],
     tmpfs: { "/scratch": "size=1m" },
+    sysctls: { "net.ipv4.tcp_keepalive_time": "10" },
     restart: inPlace("unless-stopped", "on-failure"),
     stopTimeout: replacing(7, 8),
     destroyGraceSeconds: inPlace(0, 1),
