@@ -27,3 +27,9 @@ export const soon = (what: string, holds: () => Promise<unknown>) =>
     timeout: 150_000,
     onTimeout: () => new Error(`timed out waiting until ${what}`),
   });
+
+/**
+ * Writes more WAL than the socket to a stalled standby can hold: Linux buffers up to 4 MB for sending, and 32 MB for receiving. It is no
+ * commit, which could wait for that standby.
+ */
+export const fillWalSocket = "select pg_logical_emit_message(false, 'test', repeat('x', 40000000), true)";

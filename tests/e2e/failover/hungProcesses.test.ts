@@ -2,7 +2,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import { etcdctl } from "../../../src/cluster/etcdMembers.ts";
 import { startCluster, type TestCluster } from "../../support/cluster.ts";
-import { soon } from "../../support/nodes.ts";
+import { fillWalSocket, soon } from "../../support/nodes.ts";
 
 /** A process that hangs holds up neither a failover nor a switchover. */
 
@@ -24,8 +24,7 @@ const commit = (node: string) => cluster.sql(node, "select pg_logical_emit_messa
 async function commitWithout(standby: string, table: string): Promise<() => Promise<unknown>> {
   const [receiver] = await cluster.sql(standby, "select pid from pg_stat_wal_receiver");
   await cluster.shell(standby, `kill -STOP ${receiver!.pid}`);
-  // More WAL than the socket buffers hold for the stopped receiver.
-  await cluster.sql(primary, "select pg_logical_emit_message(true, '', repeat('x', 30000000))");
+  await cluster.sql(primary, fillWalSocket);
   await cluster.sql(primary, `create table ${table} ()`);
   return () => cluster.shell(standby, `kill -CONT ${receiver!.pid}`);
 }
@@ -90,8 +89,7 @@ stream.consume_stream(lambda _: None)`;
   );
   await commit(primary);
   await handle(first).pause();
-  // Fills the socket to the frozen standby.
-  await cluster.sql(primary, "select pg_logical_emit_message(true, 'test', repeat('x', 20000000))");
+  await cluster.sql(primary, fillWalSocket);
   const since = Date.now() / 1000;
   expect((await cluster.run("switchover", "--to", second)).stderr).toContain(`${first} accepts no WAL`);
   await commit(second);

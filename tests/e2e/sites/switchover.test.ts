@@ -2,6 +2,7 @@ import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import type { TestCluster } from "../../support/cluster.ts";
 import { ClusterOnHosts } from "../../support/clusterOnHosts.ts";
 import type { Hosts } from "../../support/hosts.ts";
+import { fillWalSocket } from "../../support/nodes.ts";
 import { commandsUnder } from "./guide.ts";
 
 /** Planned changes of a cluster with two sites, 40 ms apart. */
@@ -109,8 +110,7 @@ test.each([
   const [stalled, to] = isAcrossSites ? [neighbour, remote] : [remote, neighbour];
   const stalledAt = Date.now() / 1000;
   await cluster.shell(stalled, "pkill -STOP -f '^postgres: .*walreceiver'");
-  // Fills the socket to that standby.
-  await onPrimary("select pg_logical_emit_message(false, 'test', repeat('x', 20000000), true)");
+  await onPrimary(fillWalSocket);
   const resumeAfterPromotion = async () => {
     try {
       await expect.poll(() => cluster.primary([to]), { timeout: 90_000, interval: 500 }).toBe(to);
