@@ -57,6 +57,16 @@ class Votes(unittest.TestCase):
                 self.assertIs(election.report_replaying(lambda *_: {}, handler)["replays"], expected)
 
 
+class Addresses(unittest.TestCase):
+    def test_a_members_name_is_resolved_once_for_each_of_its_leases(self) -> None:
+        ha = mock.Mock(is_failsafe_mode=lambda: False)
+        for lease in ("7", "7", "8", "8"):
+            ha.dcs.get_cluster().members = [Member(1, "pg-2", lease, {"api_url": "https://pg-2:8008/patroni"})]
+            Ha.load_cluster_from_dcs(ha)
+        lookups = ha.dcs._client._dns_resolver.resolve_async.mock_calls
+        self.assertEqual(lookups, [mock.call("pg-2", 8008, attempt=10)] * 2)
+
+
 class NodeAhead(unittest.TestCase):
     """pg-1, at position 200, is asked in an election on timeline 2."""
 

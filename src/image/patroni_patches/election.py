@@ -22,15 +22,36 @@ def with_connect_timeout(
     return request(self, method, *arguments, timeout=quick if method.upper() == "GET" else timeout, **options)
 
 
+def resolve_again(ha: Any, api_url: str) -> None:
+    """Renews the address that Patroni caches for ten minutes. The lookup runs in the background: for a dead node, it may take seconds."""
+    url = urlparse(api_url)
+    ha.dcs._client._dns_resolver.resolve_async(url.hostname, url.port, attempt=10)  # 10: no retries
+
+
+def resolve_restarted_members() -> Callable[..., None]:
+    """Returns a wrapper of `Ha.load_cluster_from_dcs` that resolves a member's name again when the member has a new lease. A restarted
+    container may have another address. At the cached one, the next switchover and all failsafe requests would fail."""
+    known: set[tuple[str, Any]] = set()
+
+    def load_and_resolve(load: Callable[[Any], None], self: Any) -> None:
+        nonlocal known
+        load(self)
+        members = {(each.api_url, each.session) for each in self.cluster.members if each.api_url}
+        for api_url, _ in members - known:
+            resolve_again(self, api_url)
+        known = members
+
+    return load_and_resolve
+
+
 def verify_node_name(fetch: Callable[[Any, Any], Any], self: Any, member: Any) -> Any:
     """Discards a response from another node than `member`, which would give that node two votes. Docker may swap addresses when containers
-    rejoin the network, while connections stay open. Also resolves an unreachable member's name again: Patroni caches an address for ten
-    minutes, and would miss that member's vote for so long."""
+    rejoin the network, while connections stay open. Also resolves an unreachable member's name again, so that its vote counts in
+    the next round."""
     status = fetch(self, member)
     is_another = status.data.get("patroni", {}).get("name", member.name) != member.name
     if is_another or not status.reachable:
-        url = urlparse(member.api_url)
-        self.dcs._client._dns_resolver.resolve_async(url.hostname, url.port, attempt=10)  # 10: no retries
+        resolve_again(self, member.api_url)
     if not is_another:
         return status
     self.patroni.request._pool.clear()  # closes the open connections

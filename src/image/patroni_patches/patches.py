@@ -18,6 +18,7 @@ from election import (
     ignore_ineligible_node_ahead,
     no_vote_while_replaying,
     report_replaying,
+    resolve_restarted_members,
     verify_node_name,
     with_connect_timeout,
 )
@@ -119,6 +120,7 @@ def apply(start_server: Callable[..., None]) -> None:
     # A rewind or a crash recovery would first wait for each queued file to be archived; `archive_takeover` queues them later.
     replace(Rewind, "_archive_ready_wals", lambda _: None)
     wrap(ha.Ha, "fetch_node_status", verify_node_name)
+    wrap(ha.Ha, "load_cluster_from_dcs", resolve_restarted_members())
     wrap(RestApiHandler, "get_postgresql_status", report_replaying)
     wrap(ha.Ha, "fetch_node_status", no_vote_while_replaying)
     wrap(ha.Ha, "fetch_node_status", ignore_ineligible_node_ahead)

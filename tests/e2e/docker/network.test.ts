@@ -6,6 +6,7 @@ import Docker from "dockerode";
 import pg from "pg";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { prepareBindMount } from "../../../src/docker/bindMount.ts";
+import type { Container } from "../../../src/docker/container.ts";
 import { JobContainer } from "../../../src/docker/job.ts";
 import { refuseUnavailableLocalPorts } from "../../../src/docker/ports.ts";
 import { freePorts, startCluster, type TestCluster } from "../../support/cluster.ts";
@@ -26,6 +27,25 @@ const faultsOf = async (cluster: TestCluster) =>
   (await cluster.verify()).findings.flatMap(({ ok, check, node, detail }) =>
     ok ? [] : [`${check} ${node}: ${detail}`],
   );
+
+async function addressOf(cluster: TestCluster, container: Container): Promise<string> {
+  return (await container.inspect())!.NetworkSettings.Networks[cluster.name]!.IPAddress;
+}
+
+/** Docker assigns the lowest free IP address. Starts other containers until one has `address`, and returns that one. */
+async function occupyAddressesUpTo(
+  cluster: TestCluster,
+  address: string,
+  guests: AsyncDisposableStack,
+): Promise<JobContainer> {
+  const { Image: image } = (await cluster.container("proxy").inspect())!;
+  for (;;) {
+    const guest = guests.use(
+      await JobContainer.start({ stack: cluster.name, purpose: "guest", image, network: cluster.name }),
+    );
+    if ((await addressOf(cluster, guest.container)) === address) return guest;
+  }
+}
 
 describe("a primary and a standby", () => {
   let cluster: TestCluster;
@@ -134,6 +154,21 @@ describe("a primary and a standby", () => {
     await cluster.run("switchover", "--to", other(await cluster.primary()));
   });
 
+  test("a switchover reaches a standby that has restarted with another IP address", async () => {
+    // After these, each Patroni has cached the other's address.
+    for (const _ of [1, 2]) await cluster.run("switchover");
+    const primary = await cluster.primary();
+    const standby = cluster.container(other(primary));
+    const address = await addressOf(cluster, standby);
+    await standby.handle.stop();
+    await using guests = new AsyncDisposableStack();
+    await occupyAddressesUpTo(cluster, address, guests);
+    await cluster.up();
+    expect(await addressOf(cluster, standby)).not.toBe(address);
+    await cluster.run("switchover");
+    expect(await cluster.primary()).toBe(other(primary));
+  });
+
   test("a plain `up` recovers a cluster that has lost all containers, or its network too", async () => {
     await cluster.sql(await cluster.primary(), "create table kept as select 1 as id", "app");
     const removeAll = async () => {
@@ -181,41 +216,24 @@ test("a node's port never routes to another node that has taken over its IP addr
     nodes: [{ name: "pg-1" }, { name: "pg-2", port }],
     publisher: "pg-1",
   });
-  const { Image: image } = (await cluster.container("proxy").inspect())!;
   const publisher = await cluster.connectionString();
   const subscriber = publisher.replace(/:\d+\/app/, `:${port}/app`);
-  const addressIn = async (name: string) =>
-    (await cluster.container(name).handle.inspect()).NetworkSettings.Networks[cluster.name]!.IPAddress;
   const nameAt = async (connectionString: string) => {
     const client = await connect(connectionString);
     const { rows } = await client.query("select current_setting('cluster_name') as name");
     await client.end();
     return rows[0].name;
   };
-  /** Stops `absent`, and restarts `heir` with its IP address. Docker assigns the lowest free address. */
+  /** Stops `absent`, and restarts `heir` with its IP address. */
   const takeOver = async (absent: string, heir: string) => {
     const { handle } = cluster.container(absent);
-    const address = await addressIn(absent);
+    const address = await addressOf(cluster, cluster.container(absent));
     await cluster.container(heir).handle.stop();
     await handle.stop();
     await using others = new AsyncDisposableStack();
-    for (;;) {
-      // Occupies the free addresses below the wanted one.
-      const guest = await JobContainer.start({
-        stack: cluster.name,
-        purpose: "guest",
-        image,
-        network: cluster.name,
-      });
-      const { NetworkSettings } = (await guest.container.inspect())!;
-      if (NetworkSettings.Networks[cluster.name]!.IPAddress === address) {
-        await guest[Symbol.asyncDispose]();
-        break;
-      }
-      others.use(guest);
-    }
+    await (await occupyAddressesUpTo(cluster, address, others))[Symbol.asyncDispose]();
     await cluster.container(heir).handle.start();
-    expect(await addressIn(heir)).toBe(address);
+    expect(await addressOf(cluster, cluster.container(heir))).toBe(address);
     const role = () => cluster.shell(heir, "cat < /dev/tcp/127.0.0.1/8009").catch(() => "");
     const isPrimary = async () => (await role()) === `primary ${heir}` || undefined;
     await until(isPrimary, { timeout: 60_000, onTimeout: () => new Error(`${heir} does not become a primary`) });
