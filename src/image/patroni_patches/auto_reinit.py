@@ -31,6 +31,15 @@ def timeline_after(timeline: int | None, lsn: str) -> int | None:
     return history.timeline_until(position(lsn) + 1) if history.timeline_until(position(lsn)) == timeline else timeline
 
 
+def timeline_of(number: int, control: dict[str, str]) -> int:
+    """The timeline that a starting standby needs a segment from, given the output of pg_controldata. The timeline in its process title
+    is only the oldest one on which it has looked for the file. A diverged standby gets its own timeline, not the primary's."""
+    own = max(
+        int(control.get(key, 0)) for key in ("Latest checkpoint's TimeLineID", "Min recovery ending loc's timeline")
+    )
+    return local_history(own).timeline_until((number + 1) * SEGMENT)
+
+
 class AutoReinit:
     max_cycles = 10  # HA cycles to wait, so that Patroni can first check whether a rewind is needed
 
@@ -69,7 +78,7 @@ class AutoReinit:
                 (timeline_after(self.server.get_replica_timeline(), lsn), lsn) for (lsn,) in self.server.query(WAITS_AT)
             ]
         return [
-            (int(file[1][:8], 16), as_lsn(segment(file[1]) * SEGMENT))
+            (timeline_of(segment(file[1]), self.server.controldata()), as_lsn(segment(file[1]) * SEGMENT))
             for process, title in children(self.server.is_running())
             # With a child process, it is still running restore_command.
             if (file := re.search(r": startup waiting for ([0-9A-F]{24})", title)) and not any(children(process))

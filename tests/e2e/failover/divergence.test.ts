@@ -118,13 +118,27 @@ test("without backups, an old primary that has missed too much WAL is cloned, al
       interval: 500,
       onTimeout: () => new Error(`timed out waiting until ${what}`),
     });
+  const rejoinWithoutWal = async () => {
+    for (let file = 0; file < 14; file++)
+      await cluster.sql(next, "select pg_logical_emit_message(true, '', 'x'), pg_switch_wal()");
+    await cluster.sql(next, "checkpoint");
+    const streams = "select from pg_stat_replication where state = 'streaming' and replay_lsn is not null";
+    await soon("no standby replicates", async () => (await cluster.sql(next, streams)).length === 0);
+    const started = Date.now() / 1000;
+    await cluster.container(oldPrimary).handle.start();
+    await soon("the old primary replicates", async () => (await cluster.sql(next, streams)).length > 0);
+    expect(await cluster.container(oldPrimary).logSince(started)).toContain("clone: ");
+  };
   await cluster.container(oldPrimary).handle.kill();
   await soon("the standby is promoted", async () => (await cluster.primary().catch(() => oldPrimary)) === next);
-  for (let file = 0; file < 14; file++)
-    await cluster.sql(next, "select pg_logical_emit_message(true, '', 'x'), pg_switch_wal()");
-  await cluster.sql(next, "checkpoint");
-  await cluster.container(oldPrimary).handle.start();
-  const streams = "select from pg_stat_replication where state = 'streaming' and replay_lsn is not null";
-  await soon("the old primary replicates", async () => (await cluster.sql(next, streams)).length > 0);
-  expect(await cluster.container(oldPrimary).logTail(2000)).toContain("clone: ");
+  await rejoinWithoutWal();
+
+  // pg_rewind deletes the WAL files that the primary recycles during the copy, which may include the file of the node's checkpoint.
+  await awaitStandby(cluster, oldPrimary);
+  await cluster.shell(
+    oldPrimary,
+    "find /var/lib/postgresql/data/pg_wal -regextype egrep -regex '.*/[0-9A-F]{24}' -delete",
+  );
+  await cluster.container(oldPrimary).handle.kill();
+  await rejoinWithoutWal();
 });
