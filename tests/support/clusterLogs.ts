@@ -8,7 +8,7 @@ interface Cluster {
   readonly plan: ClusterPlan;
 }
 
-const lines = 150;
+const lines = { read: 10_000, printed: 250, similar: 3 };
 const running = new Set<Cluster>();
 let ofRemovedClusters: string[] = [];
 
@@ -28,14 +28,25 @@ export function forgetKeptLogs(): void {
 export const collectLogs = async (): Promise<string> =>
   [...ofRemovedClusters, ...(await Promise.all([...running].map(readLogs)))].join("\n");
 
+/** Keeps the last few of the lines that differ only in numbers. A retry loop would otherwise push its cause out of the printed log. */
+function withoutRepetitions(log: string): string {
+  const counts = new Map<string, number>();
+  const isKept = (line: string) => {
+    const pattern = line.replace(/\b[\dA-F]+\b|\d+/g, "");
+    counts.set(pattern, (counts.get(pattern) ?? 0) + 1);
+    return counts.get(pattern)! <= lines.similar;
+  };
+  return log.split("\n").reverse().filter(isKept).slice(0, lines.printed).reverse().join("\n");
+}
+
 /** An error takes the place of the log: a test may have left an invalid stack file, or a host that does not respond. */
 async function readLogs(cluster: Cluster): Promise<string> {
   try {
     const { plan } = cluster;
     const logs = plan.containers.map(async ({ name, container }) => {
       const timeout = delay(5_000, "no response within 5 s", { ref: false });
-      const log = await Promise.race([containerOf(plan, name).logSince(0, lines).catch(String), timeout]);
-      return `--- ${container} ---\n${log}`;
+      const log = await Promise.race([containerOf(plan, name).logSince(0, lines.read).catch(String), timeout]);
+      return `--- ${container} ---\n${withoutRepetitions(log)}`;
     });
     return (await Promise.all(logs)).join("\n");
   } catch (error) {
