@@ -21,7 +21,7 @@ import tablespaces
 from files import read_text, write_text
 from programs import NO_TIMEOUTS, execute, run
 from site_topology import topology
-from wal import ARCHIVE_SLOT, MESSAGE_PREFIX, SEGMENT, as_lsn, is_wal_file, position, segment
+from wal import ARCHIVE_SLOT, MESSAGE_PREFIX, SEGMENT, History, as_lsn, histories, is_wal_file, position, segment
 from wal_directory import FORCED_FAILOVERS
 
 arguments = sys.argv[1:]
@@ -44,7 +44,7 @@ def main() -> None:
     # If the rewind fails, Patroni deletes the data directory. So data whose WAL cannot be examined is set aside too.
     if commits is None or commits and (forced is not False or not waited_for_standby(data, commits[0])):
         set_aside(data, *divergence, commits or [], forced)
-    finish(rewind(data, slot_to_keep(data, divergence[1])))
+    finish(rewind(data, slot_to_keep(data, divergence[1]), position(divergence[1]) // SEGMENT))
 
 
 def slot_to_keep(data: str, divergence: str) -> bytes | None:
@@ -58,7 +58,19 @@ def slot_to_keep(data: str, divergence: str) -> bytes | None:
     return None
 
 
-def rewind(data: str, slot: bytes | None) -> subprocess.CompletedProcess[bytes]:
+def remove_diverged_wal(folder: str, number: int) -> None:
+    """Removes the files of the segment in which the timelines diverge, if the new primary has already recycled its own. pg_rewind keeps
+    the old timeline's file, which PostgreSQL would then replay beyond the divergence, and never become consistent. Without that file, the
+    server waits for the missing WAL, and `auto_reinit` clones it."""
+    names = os.listdir(folder)
+    timeline = max(histories(names), default=1)
+    if History.read(timeline, read_text(f"{folder}/{timeline:08X}.history", absent="")).file(number) not in names:
+        for name in names:
+            if is_wal_file(name) and segment(name) == number:
+                os.remove(f"{folder}/{name}")
+
+
+def rewind(data: str, slot: bytes | None, diverged_segment: int) -> subprocess.CompletedProcess[bytes]:
     """Runs pg_rewind, and puts the slot's state back. A half-rewound directory can be neither started nor rewound again, so it has another
     name meanwhile: if either server fails, this node has no data directory, and is cloned."""
     aside = f"{data}.rewinding"
@@ -67,6 +79,7 @@ def rewind(data: str, slot: bytes | None) -> subprocess.CompletedProcess[bytes]:
     run("sync", os.path.dirname(data))
     result = subprocess.run(["pg_rewind", *(aside if each == data else each for each in arguments)])
     if result.returncode == 0:
+        remove_diverged_wal(f"{aside}/pg_wal", diverged_segment)
         if slot:
             os.makedirs(f"{aside}/{SLOT_FOLDER}", mode=0o700, exist_ok=True)
             with open(f"{aside}/{SLOT_FOLDER}/state", "wb") as file:

@@ -118,10 +118,14 @@ test("without backups, an old primary that has missed too much WAL is cloned, al
       interval: 500,
       onTimeout: () => new Error(`timed out waiting until ${what}`),
     });
+  // Only the first WAL file that the node needs is removed. With the second one, replay of the node's own file would seem to continue.
   const rejoinWithoutWal = async () => {
-    for (let file = 0; file < 14; file++)
+    const [first] = await cluster.sql<{ name: string }>(next, "select pg_walfile_name(pg_current_wal_lsn()) as name");
+    await soon(`${first!.name} is removed`, async () => {
       await cluster.sql(next, "select pg_logical_emit_message(true, '', 'x'), pg_switch_wal()");
-    await cluster.sql(next, "checkpoint");
+      await cluster.sql(next, "checkpoint");
+      return (await cluster.sql(next, `select from pg_ls_waldir() where name = '${first!.name}'`)).length === 0;
+    });
     const streams = "select from pg_stat_replication where state = 'streaming' and replay_lsn is not null";
     await soon("no standby replicates", async () => (await cluster.sql(next, streams)).length === 0);
     const started = Date.now() / 1000;

@@ -9,6 +9,8 @@ import unittest
 from typing import Any
 from unittest import mock
 
+from wal import file_name, is_wal_file
+
 with mock.patch.dict(sys.modules, psycopg2=mock.MagicMock(), psutil=mock.MagicMock()):  # which only the image has
     import divergence
     import rewind
@@ -53,20 +55,30 @@ class Rewinding(unittest.TestCase):
     def rewind_with(self, script: str, slot: bytes | None = None) -> list[str]:
         """What is in the volume afterwards. The script replaces pg_rewind."""
         with tempfile.TemporaryDirectory() as volume, tempfile.TemporaryDirectory() as programs:
-            os.mkdir(f"{volume}/data")
+            os.makedirs(f"{volume}/data/pg_wal")
             with open(f"{programs}/pg_rewind", "w", encoding="utf-8") as file:
                 file.write(f"#!/bin/sh\n{script}\n")
             os.chmod(file.name, 0o700)
             path = mock.patch.dict(os.environ, PATH=f"{programs}:{os.environ['PATH']}")
             with path, mock.patch.object(rewind, "arguments", ["-D", f"{volume}/data"]):
-                rewind.rewind(f"{volume}/data", slot)
+                rewind.rewind(f"{volume}/data", slot, 3)
             return sorted(glob.glob("**", root_dir=volume, recursive=True))
 
     def test_what_is_rewound_is_the_data_again(self) -> None:
-        self.assertEqual(self.rewind_with('test -d "$2"'), ["data"])
+        self.assertEqual(self.rewind_with('test -d "$2"'), ["data", "data/pg_wal"])
 
     def test_what_is_half_rewound_is_not(self) -> None:
-        self.assertEqual(self.rewind_with("exit 1"), ["data.rewinding"])
+        self.assertEqual(self.rewind_with("exit 1"), ["data.rewinding", "data.rewinding/pg_wal"])
+
+    def test_the_old_timelines_diverged_file_is_kept_only_beside_the_new_timelines(self) -> None:
+        before, old, new, after = (file_name(*each) for each in ((1, 2), (1, 3), (2, 3), (2, 4)))
+
+        def kept(*names: str) -> list[str]:
+            script = f'cd "$2/pg_wal" && echo "1 0/3000200 promoted" > 00000002.history && touch {" ".join(names)}'
+            return list(filter(is_wal_file, map(os.path.basename, self.rewind_with(script))))
+
+        self.assertEqual(kept(before, old, new, after), [before, old, new, after])
+        self.assertEqual(kept(before, old, after), [before, after])
 
     def test_a_slot_is_put_back(self) -> None:
         self.assertIn(f"data/{rewind.SLOT_FOLDER}/state", self.rewind_with("true", b"its state"))
