@@ -59,17 +59,18 @@ async function startEndlessQuery(client: pg.Client, mark: string): Promise<{ rea
   return { ended };
 }
 
-/** Counts the sessions whose query contains `mark`, on all running servers. */
-async function sessions(mark: string): Promise<number> {
-  const statement = `select count(*)::int from pg_stat_activity where query like '%${mark}%' and pid <> pg_backend_pid()`;
+/** Counts the sessions whose current or last query contains `mark`, on all running servers. */
+async function sessions(mark: string, state?: "active"): Promise<number> {
+  const statement = `select count(*)::int from pg_stat_activity
+    where query like '%${mark}%' and state like '${state ?? "%"}' and pid <> pg_backend_pid()`;
   const counts = await Promise.all(
     cluster.plan.nodes.map(({ name }) => cluster.sql<{ count: number }>(name, statement).catch(() => [{ count: 0 }])),
   );
   return counts.reduce((sum, [row]) => sum + row!.count, 0);
 }
 
-const awaitNoSessions = (mark: string, timeout: number) =>
-  until(async () => (await sessions(mark)) === 0 || undefined, {
+const awaitNoSessions = (mark: string, timeout: number, state?: "active") =>
+  until(async () => (await sessions(mark, state)) === 0 || undefined, {
     timeout,
     onTimeout: () => new Error(`a server still has the session ${mark}`),
   });
@@ -216,7 +217,8 @@ describe("the pooler's connection limit", () => {
     expect(await Promise.race(queries)).toMatch(/canceling statement due to user request/);
     await Promise.all(clients.map((client) => client.end()));
     // Queries that were still queued keep their server connections until PostgreSQL notices that their clients are gone.
-    await awaitNoSessions("as long", 60_000);
+    // The connection of a cancelled query stays in the pool, idle, for another minute.
+    await awaitNoSessions("as long", 60_000, "active");
   });
 
   test("a role's connection limit applies, and a refusal does not outlast its cause", async () => {
