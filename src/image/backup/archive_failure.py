@@ -10,7 +10,7 @@ from local_server import connect_local
 from ownership import IDENTITY
 from stanza_servers import query_column
 from timeline_conflict import Conflict, read_conflict, write_conflict
-from wal import histories, is_wal_file
+from wal import is_wal_file, newest_timeline
 
 # pgBackRest's exit code if the repository has a different file of the same name.
 DUPLICATE = 45
@@ -20,7 +20,7 @@ def can_skip(path: str, code: int) -> bool:
     """Whether PostgreSQL may treat the file at `path` as archived: the repository has it from a previous primary, or the archive queue is
     over its limit and is dropped. `code` is pgBackRest's exit code."""
     folder, name = os.path.split(path)
-    newest = max(histories(os.listdir(folder)), default=1)
+    newest = newest_timeline(os.listdir(folder))
     if code == DUPLICATE and is_wal_file(name[:24]) and int(name[:8], 16) < newest:
         # The records are the same. Only the bytes after the last record differ, if one of the files was received by streaming.
         print(f"{name}: already archived by a previous primary")

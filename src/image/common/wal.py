@@ -46,6 +46,11 @@ def histories(names: Iterable[str]) -> list[int]:
     return sorted(int(name[:8], 16) for name in names if re.fullmatch(r"[0-9A-F]{8}\.history", name))
 
 
+def newest_timeline(names: Iterable[str]) -> int:
+    """The highest timeline with a history file among `names`. Timeline 1 has none."""
+    return max(histories(names), default=1)
+
+
 @dataclass(frozen=True)
 class History:
     """A timeline with its history."""

@@ -21,8 +21,8 @@ import tablespaces
 from files import read_text, write_text
 from programs import NO_TIMEOUTS, execute, run
 from site_topology import topology
-from wal import ARCHIVE_SLOT, MESSAGE_PREFIX, SEGMENT, History, as_lsn, histories, is_wal_file, position, segment
-from wal_directory import FORCED_FAILOVERS
+from wal import ARCHIVE_SLOT, MESSAGE_PREFIX, SEGMENT, as_lsn, is_wal_file, newest_timeline, position, segment
+from wal_directory import FORCED_FAILOVERS, local_history
 
 arguments = sys.argv[1:]
 SLOT_FOLDER = f"pg_replslot/{ARCHIVE_SLOT}"
@@ -63,8 +63,7 @@ def remove_diverged_wal(folder: str, number: int) -> None:
     the old timeline's file, which PostgreSQL would then replay beyond the divergence, and never become consistent. Without that file, the
     server waits for the missing WAL, and `auto_reinit` clones it."""
     names = os.listdir(folder)
-    timeline = max(histories(names), default=1)
-    if History.read(timeline, read_text(f"{folder}/{timeline:08X}.history", absent="")).file(number) not in names:
+    if local_history(newest_timeline(names), folder).file(number) not in names:
         for name in names:
             if is_wal_file(name) and segment(name) == number:
                 os.remove(f"{folder}/{name}")

@@ -11,10 +11,9 @@ from typing import Any
 import psycopg2
 from local_server import children
 from patching import expect, wrap
-from promotion import newest_timeline
 from psycopg2 import extras
 from upstream_member import upstream_member
-from wal import SEGMENT, as_lsn, position, segment
+from wal import SEGMENT, as_lsn, newest_timeline, position, segment
 from wal_directory import WAL, local_history
 
 logger = logging.getLogger(__name__)

@@ -14,7 +14,7 @@ import signal
 import subprocess
 import threading
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from typing import Any
 
 import psutil
@@ -24,7 +24,7 @@ from local_server import children
 from patching import wrap
 from programs import Failure
 from repository import archive_entries, raw_info
-from wal import histories
+from wal import newest_timeline
 from wal_directory import copy_partial_segments
 
 # Seconds from the node's start to wait for the repository's first response, and between queries.
@@ -32,11 +32,6 @@ FIRST_RESPONSE_TIMEOUT, INTERVAL = 3, 120
 # How many timelines to skip without a response.
 SKIPPED_TIMELINES = 10
 RESERVED = "# taken, by what this server does not know\n"  # the content of placeholders in existing data directories
-
-
-def newest_timeline(names: Iterable[str]) -> int:
-    """The highest timeline with a history file among `names`. Timeline 1 has none."""
-    return max(histories(names), default=1)
 
 
 def is_reserved(path: str) -> bool:

@@ -15,11 +15,11 @@ from patroni import psycopg
 from patroni.api import RestApiHandler
 from patroni.exceptions import PatroniException
 from primary_shutdown import CONFIRM_TIMEOUT
-from promotion import SKIPPED_TIMELINES, newest_timeline, reserve
+from promotion import SKIPPED_TIMELINES, reserve
 from site_link import SiteLink, parse_report
 from site_rule import Report
 from site_topology import topology
-from wal import position
+from wal import newest_timeline, position
 
 HANDOVER = "switchover to the other site"
 # Seconds after which a switchover is cancelled: without a reply of the other site, and in all. PostgreSQL pads its last WAL file at

@@ -12,13 +12,13 @@ WAL = "/var/lib/postgresql/data/pg_wal"
 FORCED_FAILOVERS = "forced_failovers"
 
 
-def local_history(timeline: int) -> History:
-    return History.read(timeline, read_text(f"{WAL}/{timeline:08X}.history", absent=""))
+def local_history(timeline: int, folder: str = WAL) -> History:
+    return History.read(timeline, read_text(f"{folder}/{timeline:08X}.history", absent=""))
 
 
 def mark_inherited_ready(timeline: int, since: int) -> None:
     """On a new primary: queues for archiving what previous primaries may not have archived, from the segment `since` on."""
-    for name in local_history(timeline).inherited_files(os.listdir(WAL), since):
+    for name in local_history(timeline, WAL).inherited_files(os.listdir(WAL), since):
         mark_ready(WAL, name)
 
 

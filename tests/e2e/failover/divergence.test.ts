@@ -118,7 +118,7 @@ test("without backups, an old primary that has missed too much WAL is cloned, al
       interval: 500,
       onTimeout: () => new Error(`timed out waiting until ${what}`),
     });
-  // Only the first WAL file that the node needs is removed. With the second one, replay of the node's own file would seem to continue.
+  // The primary recycles the first WAL file that the node needs, and keeps the next: the node must not replay its own file instead.
   const rejoinWithoutWal = async () => {
     const [first] = await cluster.sql<{ name: string }>(next, "select pg_walfile_name(pg_current_wal_lsn()) as name");
     await soon(`${first!.name} is removed`, async () => {
@@ -137,7 +137,7 @@ test("without backups, an old primary that has missed too much WAL is cloned, al
   await soon("the standby is promoted", async () => (await cluster.primary().catch(() => oldPrimary)) === next);
   await rejoinWithoutWal();
 
-  // pg_rewind deletes the WAL files that the primary recycles during the copy, which may include the file of the node's checkpoint.
+  // A standby that lacks even the WAL file of its own checkpoint is cloned too.
   await awaitStandby(cluster, oldPrimary);
   await cluster.shell(
     oldPrimary,

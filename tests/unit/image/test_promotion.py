@@ -7,6 +7,8 @@ import tempfile
 import unittest
 from unittest import mock
 
+from wal import newest_timeline
+
 with mock.patch.dict(
     sys.modules, psycopg2=mock.MagicMock(), psutil=mock.MagicMock(NoSuchProcess=OSError)
 ):  # which only the image has
@@ -62,7 +64,7 @@ class UnusedTimeline(unittest.TestCase):
         for taken in (1, 2, 3):
             promotion.reserve(self.folder, taken)
         self.assertEqual(self.histories(), ["00000003.history"])
-        self.assertEqual(promotion.newest_timeline(["000000030000000000000007", "archive_status"]), 1)
+        self.assertEqual(newest_timeline(["000000030000000000000007", "archive_status"]), 1)
 
 
 class LastFile(unittest.TestCase):
