@@ -221,9 +221,10 @@ class Standbys(unittest.TestCase):
         self.assertEqual(client._pool.request.call_args.kwargs["timeout"], 2)
 
     def test_one_that_does_not_stream_for_three_seconds_is_checked_for_diverged_wal(self) -> None:
-        for state, checks in (("streaming", 0), ("in archive recovery", 1)):
-            with self.subTest(state=state):
+        for state, is_paused, checks in (("streaming", False, 0), ("in archive recovery", False, 1), (None, True, 0)):
+            with self.subTest(state=state, is_paused=is_paused):
                 follow, ha = divergence.recheck_divergence(), mock.Mock()
+                ha.is_paused.return_value = is_paused
                 ha.state_handler.replication_state.return_value = state
                 for now in (0, 1, 2, 3.5, 4):
                     with mock.patch("time.monotonic", return_value=now):

@@ -24,7 +24,8 @@ def recheck_divergence() -> Callable[..., str]:
         is_stalled = leader and leader.name != server.name and server.replication_state() != "streaming"
         # Without a password file, Patroni compares False with None, and rereads all settings every second: needless while streaming.
         server.config._passfile_mtime = False if leader and not is_stalled else None
-        if not is_stalled:
+        # In maintenance mode, a requested check would make Patroni demote a node that the operator has promoted.
+        if not is_stalled or self.is_paused():
             next_check = None
         elif next_check is None:
             next_check = time.monotonic() + delay

@@ -2,7 +2,7 @@ import Docker from "dockerode";
 import { expect, test } from "vitest";
 import { internalHostName } from "../../../src/model/paths.ts";
 import { startCluster, type TestCluster } from "../../support/cluster.ts";
-import { awaitPrimary, awaitStandby } from "../../support/nodes.ts";
+import { awaitPrimary, awaitStandby, other, two } from "../../support/nodes.ts";
 import { until } from "../../support/until.ts";
 
 /** An old primary or a standby rejoins with WAL that the new primary lacks, or lacks WAL itself. */
@@ -102,6 +102,23 @@ test("an old primary with more WAL on an earlier timeline does not keep a standb
   expect(await awaitPrimary(cluster)).toBe(standby);
   await awaitStandby(cluster, oldPrimary);
   expect(await cluster.sql(oldPrimary, "table after_failover", "app")).toEqual([{ id: 1 }]);
+});
+
+test("a standby that is promoted manually in maintenance mode stays the primary, and the old primary rejoins", async () => {
+  await using cluster = await startCluster("async", { ...two, backups: { enabled: false } });
+  const oldPrimary = await cluster.primary();
+  const next = other(oldPrimary);
+  await cluster.shell(next, "patronictl pause --wait && pg_ctl promote -D /var/lib/postgresql/data");
+  // A demotion would end this session. A node that does not stream is otherwise checked for diverged WAL after 3 s.
+  await cluster.sql(next, "select pg_sleep(8)");
+  await cluster.sql(next, "create table promoted as select 1 as id", "app");
+  await cluster.shell(oldPrimary, "pg_ctl stop -D /var/lib/postgresql/data");
+  const members = () => cluster.shell(next, "patronictl list");
+  await expect.poll(members, { timeout: 60_000 }).toMatch(new RegExp(`${next} .* Leader`));
+  await cluster.shell(next, "patronictl resume --wait");
+  await awaitStandby(cluster, oldPrimary);
+  const rows = () => cluster.sql(oldPrimary, "table promoted", "app");
+  await expect.poll(rows, { timeout: 60_000 }).toEqual([{ id: 1 }]);
 });
 
 test("without backups, an old primary that has missed too much WAL is cloned, although it never accepts connections", async () => {
