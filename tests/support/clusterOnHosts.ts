@@ -5,10 +5,10 @@ import { imageOf } from "../../src/docker/buildImage.ts";
 import { distributeImage } from "../../src/docker/distributeImage.ts";
 import { engineAt } from "../../src/docker/engine.ts";
 import type { Account, WitnessOptions } from "../../src/operations/drill/witness.ts";
-import { ServerUnavailable } from "../../src/postgres/connections.ts";
 import { projectDir } from "../../src/util/project.ts";
 import { type StackConfig, TestCluster } from "./cluster.ts";
 import { Hosts } from "./hosts.ts";
+import { isServerDown } from "./nodes.ts";
 import { until } from "./until.ts";
 
 const port = 5440;
@@ -151,8 +151,7 @@ export class ClusterOnHosts implements AsyncDisposable {
   private async onEach<Row extends object>(query: string): Promise<Row[]> {
     const results = Promise.all(this.numbers.map((number) => this.cluster.sql<Row>(`pg-${number}`, query, "app")));
     const found = await results.catch((error) => {
-      if (error instanceof ServerUnavailable || /Connection terminated|terminating connection/.test(error.message))
-        return [];
+      if (isServerDown(error)) return [];
       throw error;
     });
     return found.flat();

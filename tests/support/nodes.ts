@@ -1,3 +1,4 @@
+import { ServerUnavailable } from "../../src/postgres/connections.ts";
 import type { TestCluster } from "./cluster.ts";
 import { until } from "./until.ts";
 
@@ -33,3 +34,8 @@ export const soon = (what: string, holds: () => Promise<unknown>) =>
  * commit, which could wait for that standby.
  */
 export const fillWalSocket = "select pg_logical_emit_message(false, 'test', repeat('x', 40000000), true)";
+
+/** Whether a query failed because its server is stopping or starting. pg's message depends on the moment at which the session ended. */
+export const isServerDown = (error: Error) =>
+  error instanceof ServerUnavailable ||
+  /Connection terminated|terminating connection|has encountered a connection error/.test(error.message);

@@ -5,8 +5,9 @@ import Docker from "dockerode";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { internalHostName } from "../../../src/model/paths.ts";
 import { Witness } from "../../../src/operations/drill/witness.ts";
-import { ServerUnavailable, withConnection } from "../../../src/postgres/connections.ts";
+import { withConnection } from "../../../src/postgres/connections.ts";
 import { startCluster, type TestCluster } from "../../support/cluster.ts";
+import { isServerDown } from "../../support/nodes.ts";
 import { until } from "../../support/until.ts";
 
 /** In mode quorum, standbys replace a primary that does not respond (src/image/patroni_patches/fast_failover.py). */
@@ -58,8 +59,7 @@ const awaitSameRows = () =>
       const queries = Promise.all(nodes.map((node) => cluster.sql<{ standby: boolean }>(node, query, "app")));
       const results = await queries.catch((error) => {
         // A node is just becoming a standby.
-        if (error instanceof ServerUnavailable || /Connection terminated|terminating connection/.test(error.message))
-          return [];
+        if (isServerDown(error)) return [];
         throw error;
       });
       const rows = new Set(results.map(([row]) => JSON.stringify({ ...row, standby: undefined })));
