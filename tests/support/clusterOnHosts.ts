@@ -147,7 +147,7 @@ export class ClusterOnHosts implements AsyncDisposable {
     };
   }
 
-  /** Runs a query on every node. Returns no rows while a node is being demoted. */
+  /** Runs a query on every node. Returns no rows while a node is being demoted, or restarted by Docker. */
   private async onEach<Row extends object>(query: string): Promise<Row[]> {
     const results = Promise.all(this.numbers.map((number) => this.cluster.sql<Row>(`pg-${number}`, query, "app")));
     const found = await results.catch((error) => {

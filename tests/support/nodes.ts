@@ -1,3 +1,4 @@
+import { ContainerNotRunning } from "../../src/docker/container.ts";
 import { ServerUnavailable } from "../../src/postgres/connections.ts";
 import type { TestCluster } from "./cluster.ts";
 import { until } from "./until.ts";
@@ -35,7 +36,11 @@ export const soon = (what: string, holds: () => Promise<unknown>) =>
  */
 export const fillWalSocket = "select pg_logical_emit_message(false, 'test', repeat('x', 40000000), true)";
 
-/** Whether a query failed because its server is stopping or starting. pg's message depends on the moment at which the session ended. */
+/**
+ * Whether a query failed because its server or its container is stopping or starting. pg's message depends on the moment at which the
+ * session ended.
+ */
 export const isServerDown = (error: Error) =>
   error instanceof ServerUnavailable ||
+  error instanceof ContainerNotRunning ||
   /Connection terminated|terminating connection|has encountered a connection error/.test(error.message);
