@@ -75,6 +75,8 @@ export async function awaitMembers(plan: ClusterPlan, patroni: Patroni): Promise
       // previous primary.
       const health = await Promise.all(patroni.scope.nodes.map((node) => patroni.request(node, "GET", "/health")));
       if (!health.every((answer) => answer?.status === 200)) return undefined;
+      // Patroni lists a node as the leader before its promotion has ended. `/health` reports the server's own role.
+      if (JSON.parse(health[patroni.scope.nodes.indexOf(primary.name)]!.body).role === "replica") return undefined;
       const streaming = await patroni.streamingStandbys(primary.name);
       behind = patroni.scope.nodes.filter((node) => node !== primary.name && !streaming.includes(node));
       const lags = members.map(({ name, lag }) => (behind.includes(name) && typeof lag === "number" ? lag : 0));

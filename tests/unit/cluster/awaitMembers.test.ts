@@ -49,6 +49,22 @@ test("a standby that still streams from the previous primary is waited for", asy
   expect(poll).toBe(2);
 });
 
+test("a leader without standbys is waited for until its promotion has ended", async () => {
+  const roles = ["replica", "replica", "primary"];
+  let poll = -1;
+  const patroni = Object.assign(Object.create(Patroni.prototype), {
+    scope: { name: "unit", nodes: ["pg-1"] },
+    members: async () => {
+      poll++;
+      return [{ name: "pg-1", role: "leader", state: "running" }];
+    },
+    container: (name: string) => localShell(name),
+    request: async () => ({ status: 200, body: JSON.stringify({ role: roles[poll] }) }),
+  });
+  expect(await awaitMembers({} as ClusterPlan, patroni)).toBe("pg-1");
+  expect(poll).toBe(2);
+});
+
 /** A new node that reports these lines as its clone progress, one per poll. */
 function copying(...lines: string[]) {
   let poll = -1;
