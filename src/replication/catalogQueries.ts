@@ -15,10 +15,13 @@ export const extensionConfigTablesQuery = `select format('%I.%I', nspname, relna
   from pg_extension e cross join unnest(extconfig, extcondition) marked(relation, condition)
   join pg_class c on c.oid = relation join pg_namespace n on n.oid = relnamespace where extname <> 'pg_cron'`;
 
+/** SQL condition: the relation `c` does not belong to an extension. */
+export const isNotExtensionMember = `not exists (select from pg_depend where classid = 'pg_class'::regclass and objid = c.oid and deptype = 'e')`;
+
 /** FROM and WHERE clauses for all ordinary tables, including partitions, that belong to neither the system nor an extension. */
 export const fromUserTables = `from pg_class c join pg_namespace n on n.oid = relnamespace
   where relkind = 'r' and nspname !~ '^pg_' and nspname <> 'information_schema'
-    and not exists (select from pg_depend where classid = 'pg_class'::regclass and objid = c.oid and deptype = 'e')`;
+    and ${isNotExtensionMember}`;
 
 /** Finds triggers that also fire on a subscriber. Each row has the trigger's `name` and a statement that fixes it, `remedy`. */
 export const replicaTriggers = {

@@ -113,6 +113,11 @@ export class ClientTools implements AsyncDisposable {
     return JSON.parse(await this.text(side, `select coalesce(json_agg(q), '[]') from (${query}) q`, options));
   }
 
+  /** Returns the first column of each row. */
+  async values(side: Side, query: string): Promise<string[]> {
+    return (await this.rows<Record<string, string>>(side, query)).map((row) => Object.values(row)[0]!);
+  }
+
   async row<Row>(side: Side, query: string): Promise<Row> {
     return (await this.rows<Row>(side, query))[0]!;
   }

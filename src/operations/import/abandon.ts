@@ -5,7 +5,7 @@ import { nextStep, type Step } from "./phase.ts";
 import { stopRelay } from "./relay.ts";
 import { cleanupSql, reopenCommand, reopenSource, reopenSql, replicationName } from "./sourceObjects.ts";
 import { readTlsFiles, removeFromTarget, type Subscription, stopReplication } from "./subscribe.ts";
-import { asSuperuser, dropImporter, importerRole, type Target } from "./target.ts";
+import { asSuperuser, dropImporter, importerRole, queryTarget, type Target } from "./target.ts";
 
 /** Stops replication and removes a partial copy. Also cleans up the source, if it is reachable. Returns lines for the user. */
 export async function abandon(tools: ClientTools, target: Target): Promise<readonly string[]> {
@@ -48,7 +48,7 @@ async function detachFromSource(
 /** Removes everything that an incomplete copy has created. Safe because the database was empty before the copy. */
 export async function removePartialCopy(target: Target): Promise<void> {
   const terminateSessions = "select pg_terminate_backend(pid, 10000) from pg_stat_activity where usename = $1";
-  await asSuperuser(target, (client) => client.query(terminateSessions, [importerRole]), "postgres");
+  await queryTarget(target, terminateSessions, "postgres", [importerRole]);
   await asSuperuser(target, async (client) => {
     await client.query(`drop owned by ${pg.escapeIdentifier(target.owner)} cascade`);
     await resetConfigTables(client);

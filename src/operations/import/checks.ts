@@ -2,14 +2,14 @@ import { posix } from "node:path";
 import pg, { type Client } from "pg";
 import { readDiskSpace, reservedDiskBytes } from "../../docker/diskSpace.ts";
 import { stackConfigPath } from "../../model/clusterSpec.ts";
-import { fromUserTables } from "../../replication/catalogQueries.ts";
+import { fromUserTables, isNotExtensionMember } from "../../replication/catalogQueries.ts";
 import type { ClientTools } from "../../replication/clientTools.ts";
 import { createMissingRoles } from "../../replication/subscription.ts";
 import { commandLine, shellQuote } from "../../util/commandLine.ts";
 import { formatBytes, pluralize } from "../../util/units.ts";
 import { UserError } from "../../util/userError.ts";
 import { isImportableRole, sourceOwnerOid } from "./privileges.ts";
-import { asSuperuser, type Target } from "./target.ts";
+import { asSuperuser, queryTarget, type Target } from "./target.ts";
 
 /** Facts about the source database. */
 export interface Source {
@@ -147,7 +147,7 @@ export async function requireReadableTables(tools: ClientTools): Promise<void> {
         case when is_open then '--exclude-table' else '--exclude-schema' end as option
       from pg_class c join pg_namespace n on n.oid = relnamespace cross join has_schema_privilege(n.oid, 'usage') is_open
       where relkind in ('r', 'p', 'S') and nspname !~ '^pg_' and nspname <> 'information_schema' and not (is_open and has_table_privilege(c.oid, 'select'))
-        and not exists (select from pg_depend where classid = 'pg_class'::regclass and objid = c.oid and deptype = 'e') order by 2, 1`,
+        and ${isNotExtensionMember} order by 2, 1`,
   );
   if (unreadable.length === 0) return;
   const shown = unreadable.slice(0, 20);
@@ -158,12 +158,12 @@ Use a role that can read them, such as their owner. If they are a provider's int
 
 /** For a source that is a standby: throws a UserError if it has unlogged tables, whose rows only its primary has. */
 export async function requireNoUnloggedTables(tools: ClientTools): Promise<void> {
-  const unlogged = await tools.rows<{ name: string }>(
+  const unlogged = await tools.values(
     "source",
     `select format('%I.%I', nspname, relname) as name ${fromUserTables} and relpersistence = 'u' order by 1 limit 20`,
   );
   if (unlogged.length === 0) return;
-  throw new UserError(`The source is a standby, which lacks the rows of unlogged tables: ${unlogged.map(({ name }) => name).join(", ")}. Nothing was changed.
+  throw new UserError(`The source is a standby, which lacks the rows of unlogged tables: ${unlogged.join(", ")}. Nothing was changed.
 Give the address of its primary. Or import a dump, in which they are empty: pg_dump -Fc -f old.dump --no-unlogged-table-data …`);
 }
 
@@ -254,8 +254,7 @@ export async function requireLockCapacity(tools: ClientTools, target: Target): P
   );
   const limits = `select current_setting('max_locks_per_transaction')::int as each,
     current_setting('max_connections')::int + current_setting('max_prepared_transactions')::int as sessions`;
-  const { rows } = await asSuperuser(target, (client) => client.query(limits), "postgres");
-  const { each, sessions } = rows[0];
+  const { each, sessions } = (await queryTarget(target, limits, "postgres"))[0]!;
   if (needed <= each * sessions) return;
   const { stack } = target.plan;
   throw new UserError(`Creating the source's tables and indexes takes ${needed} locks, but the lock table of ${stack} holds only ${each * sessions}. Nothing was copied.

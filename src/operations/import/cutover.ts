@@ -194,13 +194,13 @@ Otherwise start over: --abandon, and then --from … --follow.`);
 
 /** Throws a UserError if a table is not in the publication. A dropped and recreated one passes the schema comparison. */
 async function requirePublishedTables(tools: ClientTools, target: Target): Promise<void> {
-  const unpublished = await tools.rows<{ name: string }>(
+  const unpublished = await tools.values(
     "source",
     `select format('%I.%I', nspname, relname) as name ${fromUserTables} and c.oid not in
        (select prrelid from pg_publication_rel join pg_publication p on p.oid = prpubid where pubname = '${replicationName(target)}') order by 1`,
   );
   if (unpublished.length === 0) return;
-  throw new UserError(`These tables were recreated on the source after the initial copy, and are not replicated: ${unpublished.map(({ name }) => name).join(", ")}. Nothing was changed.
+  throw new UserError(`These tables were recreated on the source after the initial copy, and are not replicated: ${unpublished.join(", ")}. Nothing was changed.
 Start over: --abandon, and then --from … --follow.`);
 }
 

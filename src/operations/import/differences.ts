@@ -3,14 +3,13 @@ import { stackConfigPath } from "../../model/clusterSpec.ts";
 import { fromUserTables } from "../../replication/catalogQueries.ts";
 import type { ClientTools } from "../../replication/clientTools.ts";
 import { oidColumns } from "../../replication/compareData.ts";
-import type { DumpEntry } from "../../replication/schemaDump.ts";
-import { parseSchemaDump } from "../../replication/schemaDump.ts";
+import { type DumpEntry, parseSchemaDump } from "../../replication/schemaDump.ts";
 import { commandLine, psqlCommand } from "../../util/commandLine.ts";
 import { extensionsDeclaration } from "./checks.ts";
 import { compareSettings } from "./compareSettings.ts";
 import { sourceOwnerOid } from "./privileges.ts";
 import { replicationName } from "./sourceObjects.ts";
-import { asSuperuser, type Target } from "./target.ts";
+import { queryTarget, type Target } from "./target.ts";
 
 /** The names that differ between source and target, quoted for SQL. */
 export interface Names {
@@ -102,10 +101,13 @@ function withTargetNames(thing: DumpEntry, { source, target }: Names): DumpEntry
 
 const schemaDumpCommand = ["pg_dump", "--schema-only", "--create", "--no-tablespaces"];
 
-interface SourceFacts {
+interface Facts {
   readonly database: string;
   readonly owner: string;
   readonly version: number;
+}
+
+interface SourceFacts extends Facts {
   readonly privileged: readonly string[];
   readonly tablespaces: readonly string[];
 }
@@ -119,12 +121,9 @@ const factsQuery = `select quote_ident(current_database()) as database, (select 
 /** Describes all differences other than rows. Diffs pg_dump's output of both sides, so unforeseen object types are covered too. */
 export async function describeDifferences(tools: ClientTools, target: Target): Promise<string[]> {
   const sourceFacts = await tools.row<SourceFacts>("source", factsQuery);
-  const targetFacts = await asSuperuser(target, async (client) => {
-    const query =
-      "select current_setting('server_version_num')::int / 10000 as version, quote_ident($1) as database, quote_ident($2) as owner";
-    return (await client.query<Omit<SourceFacts, "privileged" | "tablespaces">>(query, [target.database, target.owner]))
-      .rows[0]!;
-  });
+  const query =
+    "select current_setting('server_version_num')::int / 10000 as version, quote_ident($1) as database, quote_ident($2) as owner";
+  const targetFacts = (await queryTarget<Facts>(target, query, target.database, [target.database, target.owner]))[0]!;
   const [sourceDump, targetDump] = await Promise.all([
     tools.run(`${schemaDumpCommand.join(" ")} -d service=source`),
     target.container.run([...schemaDumpCommand, "--", target.database]),
@@ -133,7 +132,7 @@ export async function describeDifferences(tools: ClientTools, target: Target): P
   const sameVersion = sourceFacts.version === targetFacts.version;
   const names = { source: sourceFacts, target: targetFacts, privileged: sourceFacts.privileged, sameVersion };
   const { tablespaces } = sourceFacts;
-  const columns = (await tools.rows<{ name: string }>("source", oidColumns.query)).map(({ name }) => name);
+  const columns = await tools.values("source", oidColumns.query);
   const settings = await compareSettings(tools, target);
   return [
     ...(await describeUnloadedLibraries(target)),
@@ -163,7 +162,7 @@ const inheritedColumns = `select concat(nspname, '.', relname) as name,
 async function describeReorderedColumns(tools: ClientTools, target: Target): Promise<string[]> {
   type Table = { name: string; columns: string };
   const source = await tools.rows<Table>("source", inheritedColumns);
-  const { rows } = await asSuperuser(target, (client) => client.query<Table>(inheritedColumns));
+  const rows = await queryTarget<Table>(target, inheritedColumns);
   const targetColumns = new Map(rows.map(({ name, columns }) => [name, columns]));
   const names = source
     .filter(({ name, columns }) => targetColumns.has(name) && targetColumns.get(name) !== columns)
@@ -178,10 +177,7 @@ async function describeReorderedColumns(tools: ClientTools, target: Target): Pro
 async function describeUnloadedLibraries(target: Target): Promise<string[]> {
   const query = `select array(select extname::text from pg_extension) as extensions,
     regexp_split_to_array(current_setting('shared_preload_libraries'), '[\\s,"]+') as loaded`;
-  const { rows } = await asSuperuser(target, (client) =>
-    client.query<Record<"extensions" | "loaded", string[]>>(query),
-  );
-  const { extensions, loaded } = rows[0]!;
+  const { extensions, loaded } = (await queryTarget<Record<"extensions" | "loaded", string[]>>(target, query))[0]!;
   const needed = Object.keys(librariesOf([{ name: target.database, extensions, remove: false }]));
   const names = needed.filter((name) => !loaded.includes(name));
   if (names.length === 0) return [];

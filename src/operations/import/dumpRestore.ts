@@ -7,7 +7,7 @@ import type { Source } from "./checks.ts";
 import { dumpConfigTables, restoreConfigTables } from "./extensionConfig.ts";
 import { grantStatements } from "./privileges.ts";
 import { copySettings } from "./settings.ts";
-import { asSuperuser, type Target } from "./target.ts";
+import { queryTarget, type Target } from "./target.ts";
 
 /** Restores as the role `$1`, which then owns every object. The source's tablespaces do not exist on the target. */
 export const restoreCommand = `pg_restore --role="$1" --no-owner --no-acl --no-tablespaces --exit-on-error`;
@@ -20,11 +20,9 @@ export const skipListFile = "/tmp/left-out";
  * needed them), by their OIDs in the source; event triggers, which would fire; and user mappings: see `userMappingStatements`.
  */
 export async function restoreListScript(tools: ClientTools, target: Target): Promise<string> {
-  const { rows } = await asSuperuser(target, (client) => client.query("select nspname from pg_namespace"));
+  const rows = await queryTarget(target, "select nspname from pg_namespace");
   const names = rows.map(({ nspname }) => pg.escapeLiteral(nspname)).join(", ");
-  const query = `select oid from pg_namespace where nspname in (${names})`;
-  const existing = await tools.rows<{ oid: string }>("source", query);
-  const schemas = existing.map(({ oid }) => oid).join("|");
+  const schemas = (await tools.values("source", `select oid from pg_namespace where nspname in (${names})`)).join("|");
   return `{ touch ${skipListFile}; pg_restore --list "$2" | grep -Ev '^[0-9]+; [0-9]+ [0-9]+ (EVENT TRIGGER|USER MAPPING) |^[0-9]+; 2615 (${schemas}) ' |
     grep -vFf ${skipListFile} > /tmp/list; }`;
 }
@@ -66,9 +64,8 @@ export async function restoreIntoTarget(
 ) {
   const { database, owner } = target;
   const readProgress = async () => {
-    const query = "select pg_database_size($1)::float8 as size";
-    const { rows } = await asSuperuser(target, (client) => client.query(query, [database]), "postgres");
-    return `${formatBytes(rows[0].size)} of about ${formatBytes(source.size)}`;
+    const rows = await queryTarget(target, "select pg_database_size($1)::float8 as size", "postgres", [database]);
+    return `${formatBytes(rows[0]!.size)} of about ${formatBytes(source.size)}`;
   };
   const script = `${await restoreListScript(tools, target)}
     grep -Ev '${policyEntries}' /tmp/list > /tmp/first; grep -E '${policyEntries}' /tmp/list > /tmp/last

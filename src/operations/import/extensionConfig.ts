@@ -1,8 +1,7 @@
 import type { Client } from "pg";
-import type { ExtensionConfigTable } from "../../replication/catalogQueries.ts";
-import { extensionConfigTablesQuery } from "../../replication/catalogQueries.ts";
+import { type ExtensionConfigTable, extensionConfigTablesQuery } from "../../replication/catalogQueries.ts";
 import type { ClientTools } from "../../replication/clientTools.ts";
-import { asSuperuser, importerRole, type Target } from "./target.ts";
+import { asSuperuser, importerRole, queryTarget, type Target } from "./target.ts";
 
 /** The dump of the extensions' configuration tables (`pg_extension_config_dump`). */
 export const configDumpFile = "/tmp/configured";
@@ -42,5 +41,5 @@ export async function resetConfigTables(client: Client): Promise<void> {
 
 export async function restoreConfigTables(tools: ClientTools, target: Target): Promise<void> {
   await tools.run(`[ ! -e ${configDumpFile} ] || pg_restore -d service=target --exit-on-error ${configDumpFile}`);
-  await asSuperuser(target, (client) => client.query(`drop owned by ${importerRole}`));
+  await queryTarget(target, `drop owned by ${importerRole}`);
 }

@@ -8,12 +8,12 @@ const userObjectsQuery = `select from (select tableoid, oid from pg_class where 
 /** The databases with user-created objects. `postgres` is included, since many applications use it, and is listed last. */
 export async function listNonEmptyDatabases(tools: ClientTools, server: Conninfo): Promise<string[]> {
   await tools.define("source", { ...server, dbname: "template1" });
-  const all = await tools.rows<{ name: string }>(
+  const all = await tools.values(
     "source",
     "select datname as name from pg_database where datallowconn and not datistemplate order by datname = 'postgres', 1",
   );
   const nonEmpty: string[] = [];
-  for (const { name } of all) {
+  for (const name of all) {
     await tools.define("source", { ...server, dbname: name });
     if ((await tools.text("source", `select exists (${userObjectsQuery})`)) === "t") nonEmpty.push(name);
   }

@@ -1,8 +1,9 @@
 import pg from "pg";
 import { stackConfigPath } from "../../model/clusterSpec.ts";
 import { internalRoles } from "../../model/keys/schemas.ts";
+import { isNotExtensionMember } from "../../replication/catalogQueries.ts";
 import type { ClientTools } from "../../replication/clientTools.ts";
-import { asSuperuser, type Target } from "./target.ts";
+import { queryTarget, type Target } from "./target.ts";
 
 /**
  * SQL for the OID of the source role that the target's owner replaces: the owner of most tables. That role need not own the
@@ -10,7 +11,7 @@ import { asSuperuser, type Target } from "./target.ts";
  */
 export const sourceOwnerOid = `coalesce(
   (select mode() within group (order by relowner) from pg_class c where relkind in ('r', 'p') and oid >= 16384
-     and not exists (select from pg_depend where classid = 'pg_class'::regclass and objid = c.oid and deptype = 'e')),
+     and ${isNotExtensionMember}),
   (select datdba from pg_database where datname = current_database()))`;
 
 /** SQL condition for roles that may be created on the target: no superusers, and none of the cluster's internal roles. */
@@ -39,12 +40,10 @@ const ownerGrantsQuery = (
 ) => `select format('grant all on %s %s to %I', case relkind when 'S' then 'sequence' else 'table' end, c.oid::regclass, rolname) as statement
   from pg_class c join pg_roles r on r.oid = relowner where relkind in ('r', 'p', 'v', 'm', 'f', 'S') and relowner <> ${sourceOwnerOid}
     and quote_ident(rolname) in (${others})
-    and not exists (select from pg_depend where classid = 'pg_class'::regclass and objid = c.oid and deptype = 'e')`;
+    and ${isNotExtensionMember}`;
 
 async function readRoles(tools: ClientTools, target: Target): Promise<Roles> {
-  const { rows } = await asSuperuser(target, (client) =>
-    client.query<{ name: string }>("select quote_ident(rolname) as name from pg_roles"),
-  );
+  const rows = await queryTarget<{ name: string }>(target, "select quote_ident(rolname) as name from pg_roles");
   const targetRoles = rows.map(({ name }) => name);
   const sourceRoles = await tools.rows<{ name: string; isOwner: boolean }>(
     "source",
@@ -65,21 +64,17 @@ const asOwner = ({ owner }: Roles, statements: readonly string[]) =>
 /** Statements that create the user mappings. Refreshing a materialized view may need them. */
 export async function userMappingStatements(tools: ClientTools, target: Target): Promise<string> {
   const roles = await readRoles(tools, target);
-  const rows = await tools.rows<{ statement: string }>("source", userMappingsQuery(roles.owner, otherRolesSql(roles)));
-  return asOwner(
-    roles,
-    rows.map(({ statement }) => statement),
-  );
+  return asOwner(roles, await tools.values("source", userMappingsQuery(roles.owner, otherRolesSql(roles))));
 }
 
 /** Statements that give the source's roles the same privileges on the target. */
 export async function grantStatements(tools: ClientTools, target: Target, archive: string): Promise<string> {
   const roles = await readRoles(tools, target);
-  const rows = await tools.rows<{ statement: string }>("source", ownerGrantsQuery(otherRolesSql(roles)));
+  const ownerGrants = await tools.values("source", ownerGrantsQuery(otherRolesSql(roles)));
   const script = `pg_restore --list "$1" | grep -E '^[0-9]+; [0-9]+ [0-9]+ (ACL|DEFAULT ACL) ' > /tmp/acl || true
     pg_restore -L /tmp/acl -f - "$1"`;
   const grants = translateGrants(await tools.run(script, archive), roles);
-  return asOwner(roles, [...rows.map(({ statement }) => statement), ...grants]);
+  return asOwner(roles, [...ownerGrants, ...grants]);
 }
 
 const role = String.raw`PUBLIC|"(?:[^"]|"")+"|[a-z_][\w$]*`;
@@ -116,7 +111,7 @@ interface RowSecurity {
 const rowSecurityQuery = `with guarded as (
     select c.oid, format('%I.%I', nspname, relname) as name, relowner, relacl from pg_class c join pg_namespace n on n.oid = relnamespace
       where relrowsecurity and not relforcerowsecurity
-        and not exists (select from pg_depend where classid = 'pg_class'::regclass and objid = c.oid and deptype = 'e')),
+        and ${isNotExtensionMember}),
   users as (select grantee from guarded cross join aclexplode(relacl) where grantee <> relowner
     union select grantee from guarded join pg_attribute on attrelid = oid cross join aclexplode(attacl) where grantee <> relowner)
   select (select coalesce(json_agg(name order by name), '[]') from guarded) as tables,

@@ -2,7 +2,7 @@ import pg from "pg";
 import type { ClientTools } from "../../replication/clientTools.ts";
 import { psqlCommand } from "../../util/commandLine.ts";
 import { isImportableRole, sourceOwnerOid } from "./privileges.ts";
-import { asSuperuser, importerRole, type Target } from "./target.ts";
+import { asSuperuser, importerRole, queryTarget, type Target } from "./target.ts";
 
 /** A session default, as set by `alter database … set` or `alter role … set`. */
 interface Setting {
@@ -55,11 +55,7 @@ const serverConfigQuery = `select null as role, name, setting as value from pg_s
 /** One setting for each role and parameter: the most specific one. */
 async function readSettingsToCopy(tools: ClientTools, target: Target): Promise<readonly Setting[]> {
   const server = await tools.rows<Setting>("source", serverConfigQuery, " options=''"); // without our startup options
-  const defaults = await asSuperuser(
-    target,
-    async (client) => (await client.query("select name, reset_val as value from pg_settings")).rows,
-    "postgres",
-  );
+  const defaults = await queryTarget(target, "select name, reset_val as value from pg_settings", "postgres");
   const differing = server.filter(({ name, value }) =>
     defaults.every((each) => each.name !== name || each.value !== value),
   );
@@ -119,15 +115,9 @@ export function languageOf(locale: string): string | undefined {
 export async function describeSortOrderChange(tools: ClientTools, target: Target): Promise<string | undefined> {
   const { database, owner, container } = target;
   const source = await tools.row<{ locale: string }>("source", `${localeQuery} where datname = current_database()`);
-  const inTarget = await asSuperuser(
-    target,
-    async (client) => {
-      // A database that does not exist yet will get the locale of template1.
-      const targetQuery = `${localeQuery} where datname in ($1, 'template1') order by datname = $1 desc`;
-      return (await client.query<{ locale: string }>(targetQuery, [database])).rows[0]!;
-    },
-    "postgres",
-  );
+  // A database that does not exist yet will get the locale of template1.
+  const targetQuery = `${localeQuery} where datname in ($1, 'template1') order by datname = $1 desc`;
+  const inTarget = (await queryTarget<{ locale: string }>(target, targetQuery, "postgres", [database]))[0]!;
   const language = languageOf(source.locale);
   if (language === languageOf(inTarget.locale)) return undefined;
   const warning = `The sort order of text differs: the target has the locale ${inTarget.locale}, the source has ${source.locale}.`;

@@ -11,7 +11,7 @@ import { UserError } from "../../util/userError.ts";
 import type { OpenSource } from "./openSource.ts";
 import { stopRelay } from "./relay.ts";
 import { removeFromSource, replicationName, temporarySlotName } from "./sourceObjects.ts";
-import { asSuperuser, findUnfinishedCopy, importerRole, openForWrites, type Target } from "./target.ts";
+import { asSuperuser, findUnfinishedCopy, importerRole, openForWrites, queryTarget, type Target } from "./target.ts";
 
 /** The same in every target database: subscription names are per database. */
 const subscriptionName = "postgres_cluster_import";
@@ -77,9 +77,9 @@ export interface Subscription {
 export async function readSubscription(target: Target): Promise<Subscription | undefined> {
   const query = `select subconninfo as conninfo, subenabled as enabled, obj_description(oid, 'pg_subscription') as comment from pg_subscription
     where subname = '${subscriptionName}' and subdbid = (select oid from pg_database where datname = current_database())`;
-  const { rows } = await asSuperuser(target, (client) => client.query(query));
-  if (rows.length === 0) return undefined;
-  const { comment, enabled, conninfo } = rows[0];
+  const [row] = await queryTarget(target, query);
+  if (row === undefined) return undefined;
+  const { comment, enabled, conninfo } = row;
   const [address, cutoverTimeline] = comment.split("\n");
   return { address, enabled, ...(cutoverTimeline && { cutoverTimeline }), source: parseConninfo(conninfo) };
 }
@@ -162,7 +162,7 @@ export async function removeFromTarget(target: Target): Promise<void> {
 
 /** Stops applying changes; the slot retains them. This commit waits for the standbys, so they have all that was applied. */
 export async function disableSubscription(target: Target): Promise<void> {
-  await asSuperuser(target, (client) => client.query(`alter subscription ${subscriptionName} disable`));
+  await queryTarget(target, `alter subscription ${subscriptionName} disable`);
 }
 
 /** pgoutput's message types for insert, update, delete and truncate. */

@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import pg, { type Client } from "pg";
+import pg, { type Client, type QueryResultRow } from "pg";
 import { scramVerifier } from "../../cluster/roles.ts";
 import { containerOf } from "../../docker/clusterContainers.ts";
 import type { Container } from "../../docker/container.ts";
@@ -42,6 +42,14 @@ export const asSuperuser = <T>(
   inDatabase = database,
 ): Promise<T> => connections.use(container, work, inDatabase);
 
+/** Runs one statement as superuser, by default in the target database, and returns its rows. */
+export const queryTarget = <Row extends QueryResultRow>(
+  target: Target,
+  sql: string,
+  database?: string,
+  values?: unknown[],
+): Promise<Row[]> => asSuperuser(target, async (client) => (await client.query<Row>(sql, values)).rows, database);
+
 /** Locates `database` on the current primary. The database need not exist. */
 export async function findTarget(plan: ClusterPlan, connections: Connections, database: string): Promise<Target> {
   const scope = clientScope(plan);
@@ -74,9 +82,7 @@ const userObjectsQuery = `select pg_describe_object(classid, objid, 0) as what, 
 /** Throws a UserError if the database has user-created objects. The caller first removes those of an interrupted copy. */
 export async function requireEmptyDatabase(target: Target): Promise<void> {
   const { plan, database } = target;
-  const { rows } = await asSuperuser(target, (client) =>
-    client.query<{ what: string; owner: string | null; removal: string }>(userObjectsQuery),
-  );
+  const rows = await queryTarget<{ what: string; owner: string | null; removal: string }>(target, userObjectsQuery);
   if (rows.length === 0) return;
   const shown = rows.slice(0, 5).map(({ what }) => what);
   const names = [...shown, ...(rows.length > 5 ? [`${rows.length - 5} more`] : [])].join(", ");
@@ -94,7 +100,7 @@ To drop the existing objects instead: ${psqlCommand(target.container.commands.ps
 export async function findUnfinishedCopy(target: Target): Promise<string | undefined> {
   const query =
     "select datname from pg_roles r join pg_database on datname = shobj_description(r.oid, 'pg_authid') where rolname = $1";
-  return (await asSuperuser(target, (client) => client.query(query, [importerRole]), "postgres")).rows[0]?.datname;
+  return (await queryTarget(target, query, "postgres", [importerRole]))[0]?.datname;
 }
 
 /** Allows one import per cluster at a time. The advisory lock is held by a session that ends with this process. */
@@ -162,10 +168,10 @@ export async function dropImporter(target: Target): Promise<void> {
 }
 
 export async function openForWrites(target: Target): Promise<void> {
-  await asSuperuser(target, (client) => client.query(reopenSql(target.database)), "postgres");
+  await queryTarget(target, reopenSql(target.database), "postgres");
 }
 
 /** Ends the initial copy of an online migration. The importer role stays, because it owns the subscription. */
 export async function markCopyComplete(target: Target): Promise<void> {
-  await asSuperuser(target, (client) => client.query(`comment on role ${importerRole} is null`), "postgres");
+  await queryTarget(target, `comment on role ${importerRole} is null`, "postgres");
 }
