@@ -10,11 +10,11 @@ import { nextStep } from "../operations/import/phase.ts";
 import { describeRowSecurityBypass } from "../operations/import/privileges.ts";
 import { describeSortOrderChange } from "../operations/import/settings.ts";
 import { blockConnectionsSql, reopenCommand } from "../operations/import/sourceObjects.ts";
-import { readTlsFiles } from "../operations/import/subscribe.ts";
-import { findTarget, type Target, withImportLock } from "../operations/import/target.ts";
+import { defineSubscribedSource } from "../operations/import/subscribe.ts";
+import { findTarget, type ImportContext, type Target, withImportLock } from "../operations/import/target.ts";
 import { Connections } from "../postgres/connections.ts";
 import { loadPlan } from "../reconcile/loadPlan.ts";
-import { ClientTools, defineSource, parallelJobCount } from "../replication/clientTools.ts";
+import { ClientTools, parallelJobCount } from "../replication/clientTools.ts";
 import type { Comparison } from "../replication/compareData.ts";
 import { type Conninfo, isUrl, parseUrl, withPassword } from "../replication/conninfo.ts";
 import { prepare } from "../toolchain/prepare.ts";
@@ -62,9 +62,9 @@ To import into a separate database on ${plan.logical.publisher}, which is not pu
         );
         const progress = interruptibleProgress(interrupted, tools);
         const jobs = await parallelJobCount(target.container.engine);
-        const run = { options, target, tools, progress, jobs };
-        if (from !== undefined) return await startImport(run, from, address);
-        return await (options.abandon ? abandonImport(run) : finishImport(run));
+        const context = { target, tools, progress, jobs };
+        if (from !== undefined) return await startImport(context, options, from, address);
+        return await (options.abandon ? abandonImport(context) : finishImport(context, options));
       };
       try {
         return await runWithImage(target.image).catch(async (error) => {
@@ -90,14 +90,6 @@ function validateOptions({ from, follow, finish, abandon }: ImportOptions): void
     throw new UserError("--follow needs a running server as the source: --from postgres://user@host:5432/database");
 }
 
-interface ImportRun {
-  readonly options: ImportOptions;
-  readonly target: Target;
-  readonly tools: ClientTools;
-  readonly progress: Progress;
-  readonly jobs: number;
-}
-
 /** On Ctrl-C, kills the programs in the client tools container, and starts no further step. */
 function interruptibleProgress(interrupted: AbortSignal, tools: ClientTools): Progress {
   const progress = createProgress();
@@ -112,15 +104,17 @@ function interruptibleProgress(interrupted: AbortSignal, tools: ClientTools): Pr
 }
 
 async function startImport(
-  { options, target, tools, progress, jobs }: ImportRun,
+  context: ImportContext,
+  options: ImportOptions,
   from: string,
   address: Conninfo | undefined,
 ): Promise<number> {
-  await using source = await openSource(tools, target, from, address, jobs, progress);
+  const { tools, target, progress } = context;
+  await using source = await openSource(context, from, address);
   await readSource(tools); // fails with a diagnosis if the source cannot be read
   for (const warning of await describeBehaviorChanges(tools, target)) progress.note(warning);
-  const comparison = await runInitialCopy({ tools, target, source, follow: options.follow === true, jobs, progress });
-  const others = await compareSchemaAndSettings(tools, target, progress);
+  const comparison = await runInitialCopy({ ...context, source, follow: options.follow === true });
+  const others = await compareSchemaAndSettings(context);
   const next = options.follow
     ? `${target.database} is replicating from ${source.name}. When your application is ready for the cutover: ${importCommand(options, "--finish")}
 Before the cutover, stop clients that use \`begin read write\`, such as Go's lib/pq: they could keep writing to the source.`
@@ -135,7 +129,7 @@ async function describeBehaviorChanges(tools: ClientTools, target: Target): Prom
 }
 
 /** Lists the differences other than rows. Runs after the rows are copied, so an error here does not fail the import. */
-async function compareSchemaAndSettings(tools: ClientTools, target: Target, progress: Progress): Promise<string[]> {
+async function compareSchemaAndSettings({ tools, target, progress }: ImportContext): Promise<string[]> {
   const compare = async () => [
     ...(await describeBehaviorChanges(tools, target)),
     ...(await describeDifferences(tools, target)),
@@ -145,18 +139,19 @@ async function compareSchemaAndSettings(tools: ClientTools, target: Target, prog
     .catch((error) => [`Only rows were compared; comparing schema and settings failed: ${describeError(error)}`]);
 }
 
-async function abandonImport({ target, tools }: ImportRun): Promise<number> {
+async function abandonImport({ target, tools }: ImportContext): Promise<number> {
   process.stdout.write(`${(await abandon(tools, target)).join("\n")}\n`);
   return 0;
 }
 
-async function finishImport({ options, target, tools, progress, jobs }: ImportRun): Promise<number> {
+async function finishImport(context: ImportContext, options: ImportOptions): Promise<number> {
+  const { tools, target } = context;
   const { step, subscription } = await nextStep(target, "finish");
   const { source, address } = subscription!; // every phase that allows --finish has one
-  await defineSource(tools, source, await readTlsFiles(target, source));
+  await defineSubscribedSource(tools, target, source);
   await readSource(tools); // fails with a diagnosis if the source is unreachable
-  const others = await compareSchemaAndSettings(tools, target, progress); // first: the cutover removes the relay to the source
-  const result = await finish({ tools, target, progress, jobs }, step, subscription!);
+  const others = await compareSchemaAndSettings(context); // first: the cutover removes the relay to the source
+  const result = await finish(context, step, subscription!);
   const next = `The source is now read-only, except for clients that use \`begin read write\`. To block all clients, run in another database of the source server: ${blockConnectionsSql(source.dbname!)}
 To make the source writable again, if you roll back: ${reopenCommand(address, source.dbname!)}`;
   return printResult(options, result, others, next);

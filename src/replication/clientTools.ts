@@ -3,7 +3,7 @@ import { createInterface } from "node:readline";
 import type { Duplex } from "node:stream";
 import type Docker from "dockerode";
 import pg from "pg";
-import type { Container } from "../docker/container.ts";
+import type { Container, Streams } from "../docker/container.ts";
 import { JobContainer, type JobOptions } from "../docker/job.ts";
 import { Shell } from "../docker/shell.ts";
 import { UserError } from "../util/userError.ts";
@@ -135,17 +135,12 @@ const psql = "psql -XAtq -v ON_ERROR_STOP=1";
 
 const scriptPrelude = `set -o pipefail; export PGSERVICEFILE=${runDir}/services`;
 
-/** Anything that can run a statement and return one value. */
-export interface ValueReader {
-  queryValue(sql: string): Promise<string>;
-}
-
 /** A running psql that answers each statement with one line. It exits when this process does. */
-export class PsqlSession implements ValueReader, Disposable {
+export class PsqlSession implements Disposable {
   private readonly input: Duplex;
   private readonly lines: AsyncIterator<string>;
 
-  constructor({ input, output }: Awaited<ReturnType<Container["open"]>>) {
+  constructor({ input, output }: Streams) {
     this.input = input;
     this.lines = createInterface({ input: output })[Symbol.asyncIterator]();
   }

@@ -6,10 +6,10 @@ import { UserError } from "../util/userError.ts";
 import { type WatchedSession, withLockRetry } from "./lockWaits.ts";
 
 /** A connection, or a function that runs SQL and returns one value. External servers are queried through psql, which has their address. */
-export type Queryable = Client | ((sql: string) => Promise<string>);
+type Queryable = Client | ((sql: string) => Promise<string>);
 
 /** Returns the value of the last statement in `sql`, as text. `sql` must end with a semicolon. */
-export async function queryValue(server: Queryable, sql: string): Promise<string> {
+async function queryValue(server: Queryable, sql: string): Promise<string> {
   if (typeof server === "function") return server(sql);
   const last = [await server.query(sql)].flat().at(-1)!;
   return Object.values<string>(last.rows[0])[0]!;

@@ -1,10 +1,10 @@
 import pg from "pg";
-import { type ClientTools, defineSource } from "../../replication/clientTools.ts";
+import type { ClientTools } from "../../replication/clientTools.ts";
 import { resetConfigTables } from "./extensionConfig.ts";
 import { nextStep, type Step } from "./phase.ts";
 import { stopRelay } from "./relay.ts";
 import { cleanupSql, reopenCommand, reopenSource, reopenSql, replicationName } from "./sourceObjects.ts";
-import { readTlsFiles, removeFromTarget, type Subscription, stopReplication } from "./subscribe.ts";
+import { defineSubscribedSource, removeFromTarget, type Subscription, stopReplication } from "./subscribe.ts";
 import { asSuperuser, dropImporter, importerRole, queryTarget, type Target } from "./target.ts";
 
 /** Stops replication and removes a partial copy. Also cleans up the source, if it is reachable. Returns lines for the user. */
@@ -25,7 +25,7 @@ async function detachFromSource(
   { address, source }: Subscription,
   step: Step<"abandon">,
 ): Promise<readonly string[]> {
-  await defineSource(tools, source, await readTlsFiles(target, source));
+  await defineSubscribedSource(tools, target, source);
   const connectionError = await tools.text("source", "select 1").then(
     () => undefined,
     (error: Error) => error.message,

@@ -1,12 +1,6 @@
 import { describeError } from "../../docker/describeError.ts";
 import { fromUserTables } from "../../replication/catalogQueries.ts";
-import {
-  type ClientTools,
-  exportSnapshot,
-  type PsqlSession,
-  type Side,
-  type ValueReader,
-} from "../../replication/clientTools.ts";
+import { type ClientTools, exportSnapshot, type PsqlSession, type Side } from "../../replication/clientTools.ts";
 import {
   type Comparison,
   compareChecksums,
@@ -21,7 +15,6 @@ import { formatDuration } from "../../util/progress.ts";
 import { until } from "../../util/until.ts";
 import { UserError } from "../../util/userError.ts";
 import { withoutKeywordQuotes } from "./differences.ts";
-import type { CopyContext } from "./initialCopy.ts";
 import type { Step } from "./phase.ts";
 import {
   closeForWrites,
@@ -39,7 +32,7 @@ import {
   type Subscription,
   stopReplication,
 } from "./subscribe.ts";
-import { asSuperuser, createImporter, dropImporter, openForWrites, type Target } from "./target.ts";
+import { asSuperuser, createImporter, dropImporter, type ImportContext, openForWrites, type Target } from "./target.ts";
 
 export interface CutoverResult extends Comparison {
   /** The write downtime, in milliseconds. Undefined if an earlier, interrupted run did the cutover. */
@@ -48,16 +41,14 @@ export interface CutoverResult extends Comparison {
   readonly late: number;
 }
 
-type CutoverContext = Omit<CopyContext, "source" | "follow">;
-
 /** Cuts over, unless an earlier run has, then compares both databases as of the cutover and removes the replication. */
 export async function finish(
-  context: CutoverContext,
+  context: ImportContext,
   step: Step<"finish">,
   subscription: Subscription,
 ): Promise<CutoverResult> {
   const { tools, target, progress, jobs } = context;
-  await tools.define("target", ...(await createImporter(target, false)));
+  await createImporter(tools, target, false);
   using targetSession = await tools.session("target");
   const { snapshot: targetSnapshot, ...pause } =
     step === "cutOver"
@@ -87,7 +78,7 @@ interface Cutover {
 }
 
 async function cutOver(
-  context: CutoverContext,
+  context: ImportContext,
   subscription: Subscription,
   targetSession: PsqlSession,
 ): Promise<Cutover> {
@@ -116,7 +107,7 @@ async function cutOver(
 
 /** The earlier run may have been killed while both databases were read-only, so writes must not wait for the comparison. */
 async function resumeCutover(
-  { target, progress }: CutoverContext,
+  { target, progress }: ImportContext,
   targetSession: PsqlSession,
 ): Promise<Pick<Cutover, "snapshot">> {
   progress.note("An earlier run has done the cutover. Rows written since then will be reported as differences.");
@@ -128,7 +119,7 @@ async function resumeCutover(
 /** The highest replication lag at which a cutover begins: the remaining changes are applied while writes are paused. */
 const maxLagMs = 500;
 
-async function awaitLowLag(target: Target, session: ValueReader, update: (detail: string) => void): Promise<void> {
+async function awaitLowLag(target: Target, session: PsqlSession, update: (detail: string) => void): Promise<void> {
   const isLagLow = async () => {
     const start = performance.now();
     await catchUp(target, session, update);
@@ -143,7 +134,7 @@ async function awaitLowLag(target: Target, session: ValueReader, update: (detail
  * failure, makes the source writable again.
  */
 async function switchWrites(
-  { tools, target }: CutoverContext,
+  { tools, target }: ImportContext,
   { address, source: { dbname = "" } }: Subscription,
   session: PsqlSession,
   targetSession: PsqlSession,
@@ -205,7 +196,7 @@ Start over: --abandon, and then --from … --follow.`);
 }
 
 /** Large objects are not replicated. Throws a UserError if they differ; their contents are read only if the counts match. */
-async function requireSameLargeObjects(source: ValueReader, target: ValueReader): Promise<void> {
+async function requireSameLargeObjects(source: PsqlSession, target: PsqlSession): Promise<void> {
   const queryBoth = (query: string) => Promise.all([source.queryValue(`${query};`), target.queryValue(`${query};`)]);
   const [inSource, inTarget] = await queryBoth("select count(*) from pg_largeobject_metadata");
   if (inSource === inTarget && new Set(await queryBoth(largeObjectsChecksumQuery)).size === 1) return;

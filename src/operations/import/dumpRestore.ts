@@ -7,7 +7,7 @@ import type { Source } from "./checks.ts";
 import { dumpConfigTables, restoreConfigTables } from "./extensionConfig.ts";
 import { grantStatements } from "./privileges.ts";
 import { copySettings } from "./settings.ts";
-import { queryTarget, type Target } from "./target.ts";
+import { type ImportContext, queryTarget, type Target } from "./target.ts";
 
 /** Restores as the role `$1`, which then owns every object. The source's tablespaces do not exist on the target. */
 export const restoreCommand = `pg_restore --role="$1" --no-owner --no-acl --no-tablespaces --exit-on-error`;
@@ -37,15 +37,13 @@ const policyEntries = "^[0-9]+; [0-9]+ [0-9]+ (POLICY|ROW SECURITY) ";
 /** For statements that the owner may lack the privilege to run. `describeDifferences` later reports what is missing. */
 const psqlIgnoringErrors = "psql -Xq -d service=target -o /dev/null 2> /dev/null -f";
 
-interface CopyOptions {
-  readonly jobs: number;
-  /** A snapshot of the source, from `pg_export_snapshot`. */
-  readonly snapshot: string;
-  readonly update: (detail: string) => void;
-}
-
-/** Dumps the source as of `snapshot` into /tmp/dump. */
-export async function dumpSource(tools: ClientTools, source: Source, { jobs, snapshot, update }: CopyOptions) {
+/** Dumps the source as of `snapshot`, from `pg_export_snapshot`, into /tmp/dump. */
+export async function dumpSource(
+  { tools, jobs }: ImportContext,
+  source: Source,
+  snapshot: string,
+  update: (detail: string) => void,
+) {
   const readProgress = async () => {
     const output = await tools.run("du -sb /tmp/dump 2>/dev/null || echo 0");
     return `${formatBytes(Number.parseInt(output, 10))} compressed, of a database of ${formatBytes(source.size)}`;
@@ -57,10 +55,9 @@ export async function dumpSource(tools: ClientTools, source: Source, { jobs, sna
 
 /** Restores the dump with parallel jobs: rows, then indexes and constraints. Then copies privileges and session settings. */
 export async function restoreIntoTarget(
-  tools: ClientTools,
-  target: Target,
+  { tools, target, jobs }: ImportContext,
   source: Source,
-  options: Omit<CopyOptions, "snapshot">,
+  update: (detail: string) => void,
 ) {
   const { database, owner } = target;
   const readProgress = async () => {
@@ -71,16 +68,14 @@ export async function restoreIntoTarget(
     grep -Ev '${policyEntries}' /tmp/list > /tmp/first; grep -E '${policyEntries}' /tmp/list > /tmp/last
     ${restoreCommand} -d service=target --section=pre-data -L /tmp/first "$2" &&
     ${psqlIgnoringErrors} /tmp/mappings &&
-    ${restoreInOrder(`${restoreCommand} -d service=target --section=data --section=post-data "$2"`, "/tmp/first", options.jobs)} &&
+    ${restoreInOrder(`${restoreCommand} -d service=target --section=data --section=post-data "$2"`, "/tmp/first", jobs)} &&
     ${restoreCommand} -d service=target -L /tmp/last "$2"`;
-  await withProgressPolling(readProgress, options.update, () => tools.run(script, owner, "/tmp/dump")).catch(
-    (error) => {
-      if (!(error instanceof UserError)) throw error;
-      const advice =
-        violationAdvice.find(([pattern]) => pattern.test(error.message))?.[1] ?? adviseRefresh(error.message)[0];
-      throw advice ? new UserError(`${error.message}\n${advice}`) : error;
-    },
-  );
+  await withProgressPolling(readProgress, update, () => tools.run(script, owner, "/tmp/dump")).catch((error) => {
+    if (!(error instanceof UserError)) throw error;
+    const advice =
+      violationAdvice.find(([pattern]) => pattern.test(error.message))?.[1] ?? adviseRefresh(error.message)[0];
+    throw advice ? new UserError(`${error.message}\n${advice}`) : error;
+  });
   await restoreConfigTables(tools, target);
   await tools.write("/tmp/rights", await grantStatements(tools, target, "/tmp/dump"));
   await tools.run(`${psqlIgnoringErrors} /tmp/rights`);

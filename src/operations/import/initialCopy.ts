@@ -8,7 +8,6 @@ import {
   listChecksumItems,
 } from "../../replication/compareData.ts";
 import type { Conninfo } from "../../replication/conninfo.ts";
-import type { Progress } from "../../util/progress.ts";
 import { abandon, removePartialCopy } from "./abandon.ts";
 import {
   createExtensions,
@@ -33,18 +32,14 @@ import {
   asSuperuser,
   createImporter,
   dropImporter,
+  type ImportContext,
   markCopyComplete,
   requireEmptyDatabase,
-  type Target,
 } from "./target.ts";
 
-export interface CopyContext {
-  readonly tools: ClientTools;
-  readonly target: Target;
+interface CopyContext extends ImportContext {
   readonly source: OpenSource;
   readonly follow: boolean;
-  readonly jobs: number;
-  readonly progress: Progress;
 }
 
 /**
@@ -124,14 +119,11 @@ async function copyAndCompare(context: CopyContext, source: Source, address: Con
         publishAndCreateSlot(tools, name, sourceSession, progress.note),
       )
     : exportSnapshot(sourceSession));
-  await progress.step("Reading", (update) => dumpSource(tools, source, { jobs, snapshot, update }));
+  await progress.step("Reading", (update) => dumpSource(context, source, snapshot, update));
   const items = await listChecksumItems(tools);
   // The source is idle during the restore, so its checksums are computed meanwhile.
   const [sourceSums] = await progress.step("Writing", (update) =>
-    Promise.all([
-      computeChecksums(tools, "source", snapshot, items, 1),
-      restoreIntoTarget(tools, target, source, { jobs, update }),
-    ]),
+    Promise.all([computeChecksums(tools, "source", snapshot, items, 1), restoreIntoTarget(context, source, update)]),
   );
   using targetSession = await tools.session("target");
   const targetSnapshot = await exportSnapshot(targetSession);
@@ -146,7 +138,7 @@ async function copyAndCompare(context: CopyContext, source: Source, address: Con
 }
 
 async function prepareAndDryRun({ tools, target, progress }: CopyContext, source: Source): Promise<void> {
-  await tools.define("target", ...(await createImporter(target, true)));
+  await createImporter(tools, target, true);
   await createExtensions(target, source);
   const roles = await createRoles(target, source.roles);
   await dryRunSchema(tools, target);

@@ -1,8 +1,7 @@
-import { type ClientTools, readTlsFiles } from "../../replication/clientTools.ts";
+import { readTlsFiles } from "../../replication/clientTools.ts";
 import { type Conninfo, formatUrl } from "../../replication/conninfo.ts";
-import type { Progress } from "../../util/progress.ts";
 import { serveDump } from "./serveDump.ts";
-import type { Target } from "./target.ts";
+import type { ImportContext } from "./target.ts";
 import { parseVolumeSource, serveVolume } from "./volumeServer.ts";
 
 /** The source that `--from` names, as a running server which the client tools reach as `service=source`. */
@@ -16,13 +15,11 @@ export interface OpenSource extends AsyncDisposable {
 
 /** Connects to the source; for a dump or a volume, starts a temporary server first. `address`: `from` parsed, if it is a URL. */
 export async function openSource(
-  tools: ClientTools,
-  target: Target,
+  context: ImportContext,
   from: string,
   address: Conninfo | undefined,
-  jobs: number,
-  progress: Progress,
 ): Promise<OpenSource> {
+  const { tools, target, progress } = context;
   const volume = parseVolumeSource(from);
   if (volume) {
     const server = await progress.step(`Starting a temporary server on volume ${volume.volume}`, () =>
@@ -32,10 +29,7 @@ export async function openSource(
     return { ...server, name: from };
   }
   const conninfo =
-    address ??
-    (await progress.step(`Loading ${from} into a temporary server`, () =>
-      serveDump(tools, target, from, jobs, progress.note),
-    ));
+    address ?? (await progress.step(`Loading ${from} into a temporary server`, () => serveDump(context, from)));
   const files = address ? readTlsFiles(address) : {};
   await tools.define("source", conninfo, files);
   // Nothing to dispose of: a dump's temporary server ends with the client tools container.

@@ -22,7 +22,7 @@ import {
   unknownLocales,
 } from "./dumpText.ts";
 import { listNonEmptyDatabases } from "./nonEmptyDatabases.ts";
-import type { Target } from "./target.ts";
+import type { ImportContext, Target } from "./target.ts";
 
 const dumpPath = "/tmp/given";
 const user = "postgres_cluster_import";
@@ -32,13 +32,7 @@ const server = { host: "/run/postgresql", port: "5432", user };
  * Loads a dump of any format into a temporary server in the client tools container. The dump is then imported like a live
  * database: with a dry run, and a comparison of every row.
  */
-export async function serveDump(
-  tools: ClientTools,
-  target: Target,
-  path: string,
-  jobs: number,
-  say: (line: string) => void,
-): Promise<Conninfo> {
+export async function serveDump({ tools, target, jobs, progress }: ImportContext, path: string): Promise<Conninfo> {
   await uploadDump(tools, path);
   await tools.run(unzip);
   const isArchive = await detectArchive(tools);
@@ -49,7 +43,7 @@ export async function serveDump(
         : `${outlineFilter} < ${dumpPath}`,
     ),
   );
-  if (!isArchive) await adaptPlainDump(tools, lines, say);
+  if (!isArchive) await adaptPlainDump(tools, lines, progress.note);
   // An archive is loaded into the existing database `import`, so its `\connect` lines do not count.
   await startServer(
     tools,
@@ -74,7 +68,7 @@ ${[error.message, ...adviseArrayFunctions(error.message), ...adviseRefresh(error
   });
   // A superuser bypasses privileges and policies, so the import would ignore those of these roles.
   await forEachRole((role) => `alter role ${role} nosuperuser`);
-  return { ...server, dbname: await findLoadedDatabase(tools, say) };
+  return { ...server, dbname: await findLoadedDatabase(tools, progress.note) };
 }
 
 /** Applies the archive's session defaults to `import`. pg_restore prints them only with `--create`, for the original name. */

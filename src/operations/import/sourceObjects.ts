@@ -1,7 +1,7 @@
 import pg from "pg";
-import type { ClientTools, PsqlSession, ValueReader } from "../../replication/clientTools.ts";
+import type { ClientTools, PsqlSession } from "../../replication/clientTools.ts";
 import { createSlotWithSnapshot, reportingBlockers, sourceLockTimeoutMs } from "../../replication/snapshot.ts";
-import { dropSlot, type Queryable, queryValue } from "../../replication/subscription.ts";
+import { dropSlot } from "../../replication/subscription.ts";
 import { shellQuote } from "../../util/commandLine.ts";
 import { until } from "../../util/until.ts";
 import { UserError } from "../../util/userError.ts";
@@ -60,9 +60,9 @@ const lockHolders = `array(select coalesce(pid, 0) from pg_locks where granted a
   and database = (select oid from pg_database where datname = current_database()) and mode !~ '^(AccessShare|RowShare|RowExclusive)Lock')`;
 
 /** Drops the import's slots and publication on the source. */
-export async function removeFromSource(source: Queryable, name: string): Promise<void> {
-  await dropSlot(source, name, temporarySlotName(name));
-  await queryValue(source, `drop publication if exists ${name}; select 'gone';`);
+export async function removeFromSource(tools: ClientTools, name: string): Promise<void> {
+  await dropSlot((sql) => tools.text("source", sql), name, temporarySlotName(name));
+  await tools.text("source", `drop publication if exists ${name}`);
 }
 
 /** The equivalent of `removeFromSource` for an operator to run, if the source is unreachable. */
@@ -110,7 +110,7 @@ export async function requireClosableSource(tools: ClientTools): Promise<void> {
 }
 
 /** Makes new sessions of the source read-only, and terminates the older ones. This survives a restart, until `reopenSql` is run. */
-export async function closeForWrites(session: ValueReader, database: string): Promise<void> {
+export async function closeForWrites(session: PsqlSession, database: string): Promise<void> {
   const name = pg.escapeIdentifier(database);
   const since = await session.queryValue(
     `alter database ${name} set default_transaction_read_only = on; select clock_timestamp()::text;`,

@@ -1,6 +1,6 @@
 import pg from "pg";
 import { noStatementLogging } from "../../postgres/connections.ts";
-import type { ClientTools, ValueReader } from "../../replication/clientTools.ts";
+import { type ClientTools, defineSource, type PsqlSession } from "../../replication/clientTools.ts";
 import { type Conninfo, parseConninfo, renderConninfo } from "../../replication/conninfo.ts";
 import { addEqualityOperators, dropEqualityOperators } from "../../replication/equality.ts";
 import { dropSubscription, waitForCatchUp } from "../../replication/subscription.ts";
@@ -91,15 +91,15 @@ export async function listSubscribedDatabases(client: pg.Client): Promise<string
   return rows.map(({ datname }) => datname);
 }
 
-/** Reads the TLS files that the subscription's connection parameters name from the primary. */
-export async function readTlsFiles(target: Target, source: Conninfo): Promise<Record<string, string>> {
+/** Defines the `source` service from the subscription's connection parameters. The TLS files that they name are read from the primary. */
+export async function defineSubscribedSource(tools: ClientTools, target: Target, source: Conninfo): Promise<void> {
   const tlsParameters = Object.entries(source).filter(([, value]) => value.startsWith(`${tlsFolder}/import.`));
   const texts = tlsParameters.map(async ([key, path]) => [key, await target.container.run(["cat", path])] as const);
-  return Object.fromEntries(await Promise.all(texts));
+  await defineSource(tools, source, Object.fromEntries(await Promise.all(texts)));
 }
 
 /** Waits until the target has applied all that the source has committed so far. `session` can write to a read-only source. */
-export const catchUp = (target: Target, session: ValueReader, update: (detail: string) => void): Promise<void> =>
+export const catchUp = (target: Target, session: PsqlSession, update: (detail: string) => void): Promise<void> =>
   waitForCatchUp(
     (sql) => session.queryValue(sql),
     replicationName(target),
@@ -142,7 +142,7 @@ export async function restoreSynchronousApply(target: Target, { address }: Subsc
 export async function stopReplication(tools: ClientTools, target: Target): Promise<void> {
   const subscription = await readSubscription(target);
   if (subscription?.enabled) await disableSubscription(target); // or its worker would reconnect to the slot
-  await removeFromSource((sql) => tools.text("source", sql), replicationName(target));
+  await removeFromSource(tools, replicationName(target));
   await removeFromTarget(target);
 }
 

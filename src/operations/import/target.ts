@@ -7,8 +7,9 @@ import { type ClusterPlan, clientScope } from "../../model/clusterPlan.ts";
 import { internalHostName, paths } from "../../model/paths.ts";
 import type { Connections } from "../../postgres/connections.ts";
 import { Patroni } from "../../postgres/patroni.ts";
-import type { Conninfo } from "../../replication/conninfo.ts";
+import type { ClientTools } from "../../replication/clientTools.ts";
 import { commandLine, psqlCommand } from "../../util/commandLine.ts";
+import type { Progress } from "../../util/progress.ts";
 import { UserError } from "../../util/userError.ts";
 import { reopenSql } from "./sourceObjects.ts";
 
@@ -27,6 +28,14 @@ export interface Target {
   readonly owner: string;
   /** Whether the database did not exist when the command started. */
   readonly isNew: boolean;
+}
+
+/** What the steps of one run work with. */
+export interface ImportContext {
+  readonly tools: ClientTools;
+  readonly target: Target;
+  readonly jobs: number;
+  readonly progress: Progress;
 }
 
 /**
@@ -114,13 +123,10 @@ export async function withImportLock<T>(target: Target, work: () => Promise<T>):
 }
 
 /**
- * Creates the importer role, or resets its password. Returns its connection parameters for the primary, and the cluster's CA.
+ * Creates the importer role, or resets its password. The client tools then reach the primary as that role, as `service=target`.
  * `beginsCopy`: marks all contents of the database as a partial copy, until `dropImporter` or `markCopyComplete` clears the mark.
  */
-export async function createImporter(
-  target: Target,
-  beginsCopy: boolean,
-): Promise<[Conninfo, { readonly sslrootcert: string }]> {
+export async function createImporter(tools: ClientTools, target: Target, beginsCopy: boolean): Promise<void> {
   const { plan, container, node, database, owner } = target;
   const password = randomBytes(24).toString("base64url");
   const configureRole = async (client: Client) => {
@@ -149,7 +155,7 @@ export async function createImporter(
     // The import waits for the standbys once, at its end: see `dropImporter`.
     options: "-c synchronous_commit=local",
   };
-  return [conninfo, { sslrootcert: await container.run(["cat", paths.ca]) }];
+  await tools.define("target", conninfo, { sslrootcert: await container.run(["cat", paths.ca]) });
 }
 
 /**
