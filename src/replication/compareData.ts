@@ -133,10 +133,8 @@ export function inBatches(items: readonly ChecksumItem[]): ChecksumItem[][] {
   const batches: ChecksumItem[][] = [[]];
   let size = 0;
   for (const item of items) {
-    if (
-      batches.at(-1)!.length > 0 &&
-      (size + item.size > maxBatch.size || batches.at(-1)!.length === maxBatch.length)
-    ) {
+    const { length } = batches.at(-1)!;
+    if (length > 0 && (size + item.size > maxBatch.size || length === maxBatch.length)) {
       batches.push([]);
       size = 0;
     }

@@ -69,11 +69,8 @@ export async function compareSettings(tools: ClientTools, target: Target): Promi
     const missingForAll = (wanted: Values) => missingValues(client, without(wanted, readOnly), shared);
     const statement = (role: string | null, [name, value]: Entry) =>
       `${alterSetting(target.database, role, name)} = ${valueInSql(name, value)}`;
-    const statements = new Map<string | null, string[]>();
-    statements.set(
-      null,
-      (await missingForAll(source.database)).map((entry) => statement(null, entry)),
-    );
+    const ofDatabase = (await missingForAll(source.database)).map((entry) => statement(null, entry));
+    const statements = new Map<string | null, string[]>([[null, ofDatabase]]);
     const uncopied: string[] = [];
     for (const role of source.roles) {
       const counterparts = inTarget.roles.filter(({ name }) =>

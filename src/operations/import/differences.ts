@@ -26,7 +26,7 @@ interface Difference {
   readonly name: string;
   /** Whether the object exists in the target, with a different definition. */
   readonly isPresent: boolean;
-  /** The statement that creates the object, if it is short and cannot contain a secret. */
+  /** The statement that creates a missing object, if it is short and cannot contain a secret. */
   readonly statement?: string;
 }
 
@@ -206,11 +206,11 @@ function formatDifferences(all: readonly Difference[], target: Target): string[]
   const differences = all.filter(({ type, name }) => type !== "DATABASE" && !(type === "PUBLICATION" && name === own));
   const active = differences.filter(({ type }) => /^(?:EVENT TRIGGER|PUBLICATION|SUBSCRIPTION)$/.test(type));
   const others = differences.filter(({ type, name }) => !activeObjectTypes.test(type === "COMMENT" ? name : type));
-  const statements = others.flatMap(({ statement, isPresent }) => (statement && !isPresent ? [statement] : []));
-  const rest = others.filter(({ statement, isPresent }) => isPresent || !statement);
+  const statements = others.flatMap(({ statement }) => statement ?? []);
+  const missing = others.filter(({ statement, isPresent }) => !isPresent && !statement);
+  const changed = others.filter(({ isPresent }) => isPresent);
   const list = (things: readonly Difference[]) =>
     things.map(({ type, name }) => `${type.toLowerCase()} ${name}`).join(", ");
-  const [missing, changed] = [rest.filter(({ isPresent }) => !isPresent), rest.filter(({ isPresent }) => isPresent)];
   return [
     ...(active.length > 0 ? [`Not copied, because they would become active on the target: ${list(active)}.`] : []),
     ...(missing.length > 0 ? [`Missing from the target: ${list(missing)}.`] : []),

@@ -76,7 +76,7 @@ interface Fault {
 /** Matches the script's lines that precede each object, and those that enclose the part with sample rows. */
 const markerRegex = "^(-- (TOC entry|Name: )|(rollback to )?savepoint sampled;$)";
 
-/** Attributes psql's verbose `errors` to objects by line number. `markers`: the output of `grep -n` for `markerPattern`. */
+/** Attributes psql's verbose `errors` to objects by line number. `markers`: the output of `grep -n` for `markerRegex`. */
 export function parseFaults(errors: string, markers: string): Fault[] {
   const entries: { line: number; id: string; what: string; sampled: boolean }[] = [];
   let sampled = false;
@@ -129,6 +129,7 @@ export function skippableFaults(
   });
   const distinct = [...new Set(lines)];
   const more = distinct.length > 20 ? [`and ${distinct.length - 20} more`] : [];
+  const adviseIf = (advice: string, applies: (fault: Fault) => boolean) => (faults.some(applies) ? [advice] : []);
   throw new UserError(
     [
       `The dry run failed: some objects of the source cannot be created in ${target.plan.stack}. Nothing was copied. PostgreSQL reported:`,
@@ -138,16 +139,12 @@ export function skippableFaults(
       ...adviseWrappers(faults, target),
       ...adviseArrayFunctions(lines.join("\n")),
       ...adviseOnDisabledTriggers(lines.join("\n")),
-      ...(faults.some(({ message }) =>
+      ...adviseIf(dictionaryAdvice, ({ message }) =>
         /could not open .*(dictionary|affix|stop-word|synonym|thesaurus) file/.test(message),
-      )
-        ? [dictionaryAdvice]
-        : []),
-      ...(faults.some(({ message }) => /could not create locale/.test(message)) ? [localeAdvice] : []),
-      ...(faults.some(({ code, what }) => /^42/.test(code) && what.startsWith("materialized view "))
-        ? [pathAdvice]
-        : []),
-      ...(faults.some(({ code }) => /^08/.test(code)) ? [foreignServerAdvice] : []),
+      ),
+      ...adviseIf(localeAdvice, ({ message }) => /could not create locale/.test(message)),
+      ...adviseIf(pathAdvice, ({ code, what }) => /^42/.test(code) && what.startsWith("materialized view ")),
+      ...adviseIf(foreignServerAdvice, ({ code }) => /^08/.test(code)),
     ].join("\n"),
   );
 }

@@ -1,7 +1,6 @@
-import { Container, hasStatusCode } from "../../docker/container.ts";
+import { Container, ignoreNotFound } from "../../docker/container.ts";
 import { engineAt } from "../../docker/engine.ts";
 import { isMultiHost } from "../../model/addresses.ts";
-import type { ClusterPlan } from "../../model/clusterPlan.ts";
 import { labels } from "../../model/labels.ts";
 import type { ClientTools } from "../../replication/clientTools.ts";
 import type { Conninfo } from "../../replication/conninfo.ts";
@@ -11,13 +10,7 @@ import type { Target } from "./target.ts";
 /** Below Linux's ephemeral port range, so that the relay's port is still free after a restart. */
 const firstRelayPort = 25_432;
 
-export const relayName = ({
-  plan,
-  database,
-}: {
-  readonly plan: Pick<ClusterPlan, "stack">;
-  readonly database: string;
-}) => `${plan.stack}-import-${database}`;
+const relayName = (stack: string, database: string) => `${stack}-import-${database}`;
 
 /**
  * Starts a TCP relay in the host's network: the nodes may not reach a source that the host does, such as one on 127.0.0.1. It
@@ -34,7 +27,7 @@ export async function startRelay(tools: ClientTools, target: Target, source: Con
   const port = await findFreePort(tools, gateway);
   const host = source.hostaddr ?? source.host!;
   const handle = await engine.createContainer({
-    name: relayName(target),
+    name: relayName(plan.stack, target.database),
     Image: image,
     Cmd: [
       "socat",
@@ -56,12 +49,10 @@ export async function startRelay(tools: ClientTools, target: Target, source: Con
   return { ...source, hostaddr: gateway, port: `${port}` };
 }
 
-export async function stopRelay(target: Pick<Target, "plan" | "database">): Promise<void> {
-  if (isMultiHost(target.plan)) return;
-  const { handle } = new Container(relayName(target));
-  await handle.remove({ force: true }).catch((error) => {
-    if (!hasStatusCode(error, 404)) throw error;
-  });
+export async function stopRelay({ plan, database }: Target): Promise<void> {
+  if (isMultiHost(plan)) return;
+  const { handle } = new Container(relayName(plan.stack, database));
+  await handle.remove({ force: true }).catch(ignoreNotFound);
 }
 
 /** Probes the relay from the primary's container, where the subscription will run. */
@@ -101,6 +92,6 @@ async function findFreePort(tools: ClientTools, address: string): Promise<number
 export async function listRelayedDatabases(stack: string): Promise<string[]> {
   const filters = { label: [`${labels.stack}=${stack}`, labels.temporary] };
   const containers = await engineAt().listContainers({ all: true, filters });
-  const prefix = `/${relayName({ plan: { stack }, database: "" })}`;
+  const prefix = `/${relayName(stack, "")}`;
   return containers.flatMap(({ Names: [name = ""] }) => (name.startsWith(prefix) ? [name.slice(prefix.length)] : []));
 }

@@ -1,6 +1,7 @@
 import type Docker from "dockerode";
-import { Container, hasStatusCode } from "../../docker/container.ts";
+import { Container, ignoreNotFound } from "../../docker/container.ts";
 import { engineAt } from "../../docker/engine.ts";
+import { imageId } from "../../docker/images.ts";
 import { JobContainer } from "../../docker/job.ts";
 import { labels } from "../../model/labels.ts";
 import type { ClientTools } from "../../replication/clientTools.ts";
@@ -109,12 +110,8 @@ wait $server; echo '${exitMarker}' >&2; wait`;
 
 /** A stopped container that mounts the volume, if any. Throws a UserError if the volume is missing or in use. */
 async function findVolumeContainer(engine: Docker, volume: string): Promise<Docker.ContainerInfo | undefined> {
-  try {
-    await engine.getVolume(volume).inspect();
-  } catch (error) {
-    if (hasStatusCode(error, 404)) throw new UserError(`There is no volume ${volume}. To list them: docker volume ls`);
-    throw error;
-  }
+  const inspected = await engine.getVolume(volume).inspect().catch(ignoreNotFound);
+  if (inspected === undefined) throw new UserError(`There is no volume ${volume}. To list them: docker volume ls`);
   const containers = await engine.listContainers({ all: true, filters: { volume: [volume] } });
   const running = containers.find(({ State }) => State === "running" || State === "paused");
   if (running === undefined) return containers[0];
@@ -141,17 +138,8 @@ async function findDataDirectory({ plan, image }: Target, volume: string) {
 
 async function findImage(engine: Docker, previous: Docker.ContainerInfo | undefined, version: string): Promise<string> {
   const official = `postgres:${version}`;
-  for (const image of [previous?.ImageID, official]) {
-    if (image === undefined) continue;
-    const inspected = await engine
-      .getImage(image)
-      .inspect()
-      .catch((error) => {
-        if (hasStatusCode(error, 404)) return undefined;
-        throw error;
-      });
-    if (inspected) return inspected.Id;
-  }
+  const image = (previous && (await imageId(engine, previous.ImageID))) ?? (await imageId(engine, official));
+  if (image !== undefined) return image;
   throw new UserError(
     `The volume holds data of PostgreSQL ${version}, and reading it needs an image of that version: docker pull ${official}`,
   );
