@@ -14,7 +14,7 @@ import { defineSubscribedSource } from "../operations/import/subscribe.ts";
 import { findTarget, type ImportContext, type Target, withImportLock } from "../operations/import/target.ts";
 import { Connections } from "../postgres/connections.ts";
 import { loadPlan } from "../reconcile/loadPlan.ts";
-import { ClientTools, parallelJobCount } from "../replication/clientTools.ts";
+import { ClientTools } from "../replication/clientTools.ts";
 import type { Comparison } from "../replication/compareData.ts";
 import { type Conninfo, isUrl, parseUrl, withPassword } from "../replication/conninfo.ts";
 import { prepare } from "../toolchain/prepare.ts";
@@ -61,8 +61,7 @@ To import into a separate database on ${plan.logical.publisher}, which is not pu
           target.container.engine,
         );
         const progress = interruptibleProgress(interrupted, tools);
-        const jobs = await parallelJobCount(target.container.engine);
-        const context = { target, tools, progress, jobs };
+        const context = { target, tools, progress, jobs: await tools.parallelJobCount() };
         if (from !== undefined) return await startImport(context, options, from, address);
         return await (options.abandon ? abandonImport(context) : finishImport(context, options));
       };

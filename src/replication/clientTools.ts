@@ -17,10 +17,6 @@ const runDir = "/run/postgresql"; // a tmpfs
 /** Scratch directory that the containers of `withProgramsOf` share. */
 export const sharedDir = "/var/lib/postgresql";
 
-/** How many tables to copy in parallel. */
-export const parallelJobCount = async (engine: Docker): Promise<number> =>
-  Math.min(8, Math.max(2, (await engine.info()).NCPU));
-
 /** Overrides the defaults of databases and roles. The empty search_path keeps a user's function from being called by mistake. */
 const sessionOptions =
   "-c search_path= -c client_min_messages=error -c default_transaction_read_only=off -c statement_timeout=0 -c lock_timeout=0 -c idle_in_transaction_session_timeout=0 -c row_security=off -c timezone=UTC -c datestyle=ISO -c intervalstyle=postgres -c extra_float_digits=1 -c bytea_output=hex";
@@ -60,6 +56,11 @@ export class ClientTools implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.job[Symbol.asyncDispose]();
+  }
+
+  /** How many tables to copy in parallel. */
+  async parallelJobCount(): Promise<number> {
+    return Math.min(8, Math.max(2, (await this.container.engine.info()).NCPU));
   }
 
   /** Terminates every running program and refuses to start new ones until `resume`. The container keeps running. */
@@ -131,7 +132,7 @@ export class ClientTools implements AsyncDisposable {
 }
 
 /** Prints one row per line, without headers. */
-const psql = "psql -XAtq -v ON_ERROR_STOP=1";
+export const psql = "psql -XAtq -v ON_ERROR_STOP=1";
 
 const scriptPrelude = `set -o pipefail; export PGSERVICEFILE=${runDir}/services`;
 

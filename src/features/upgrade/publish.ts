@@ -51,4 +51,4 @@ async function forEachTable(session: WatchedSession, tables: string, step: strin
   await withLockRetry(session, () => session.client.query(loop), maxLockWaitMs);
 }
 
-export const globalObjectsQuery = (): string => readFileSync(new URL("globalObjects.sql", import.meta.url), "utf8");
+export const globalObjectsQuery = (): string => readSql("globalObjects.sql");

@@ -8,12 +8,11 @@ import { versionOf } from "../../model/postgres/versions.ts";
 import { type Evidence, noAnswer, writableNodes } from "../../observe/evidence.ts";
 import { dropSlot } from "../../replication/subscription.ts";
 import { describeWorkerError, parseWorkerErrors } from "../../replication/workerErrors.ts";
-import { commandLine } from "../../util/commandLine.ts";
 import { say } from "../../util/progress.ts";
 import { formatBytes } from "../../util/units.ts";
 import { UserError } from "../../util/userError.ts";
 import { schema, unpublish } from "./publish.ts";
-import { Server, slotFor, slotPrefix } from "./sides.ts";
+import { Server, slotFor, slotPrefix, upgradeCommand } from "./sides.ts";
 import { isApplyFailing, isSubscribed } from "./stream.ts";
 
 declare module "../../observe/evidence.ts" {
@@ -50,10 +49,8 @@ export const upgrade: RuntimeFeature = {
   reconcile: reconcileUpgrade,
 };
 
-const command = ({ stack }: { readonly stack: string }) => `${commandLine("upgrade")} --stack ${stack}`;
-
 const resumeAdvice = (plan: ClusterPlan) =>
-  `\`${command(plan)} --finish\`, or \`--back\`, resumes the interrupted cutover`;
+  `\`${upgradeCommand(plan.stack)} --finish\`, or \`--back\`, resumes the interrupted cutover`;
 
 /** Checks replication to `scope`, per database. Broken replication is only a note, because clients do not depend on these nodes. */
 async function checkReplication(plan: ClusterPlan, scope: ScopePlan, servers: Evidence["servers"]): Promise<Finding[]> {
@@ -66,7 +63,7 @@ async function checkReplication(plan: ClusterPlan, scope: ScopePlan, servers: Ev
   if ((await readUpgradeState(await from.client())).entrance === "closed")
     return [fail("upgrade", "closed to clients: a cutover has not finished", resumeAdvice(plan), sourceNode)];
   const version = versionOf(plan.nodes.find(({ name }) => name === targetNode)!);
-  const remedy = `unless it is already running, run this to compare both versions and copy the databases that differ: \`${command(plan)} --to ${version}\``;
+  const remedy = `unless it is already running, run this to compare both versions and copy the databases that differ: \`${upgradeCommand(plan.stack)} --to ${version}\``;
   const lagQuery = `select (pg_current_wal_lsn() - write_lsn)::float8 from pg_replication_slots join pg_stat_replication on pid = active_pid where slot_name = $1`;
   const checkDatabase = async (database: string): Promise<Finding> => {
     const [lagBytes] = await from.values<number | null>(lagQuery, "postgres", [slotFor(database)]);
@@ -105,16 +102,16 @@ async function reconcileUpgrade({ plan, scope, container, withClient }: PrimaryC
   if (rowCount === 0) return;
   await repair("remove the slots, publications and roles of an ended upgrade", async () => {
     await using server = new Server(container);
-    const watcher = await server.client();
+    const client = await server.client();
     const slots = await server.values(
       `select slot_name from pg_replication_slots where starts_with(slot_name, '${slotPrefix}')`,
     );
-    if (slots.length > 0) await dropSlot(watcher, ...slots);
+    if (slots.length > 0) await dropSlot(client, ...slots);
     for (const database of await server.databases()) {
-      await unpublish({ client: await server.client(database), watcher, node: container.name, say });
+      await unpublish(await server.watched(database, container.name, say));
       await server.disconnect(database);
     }
-    for (const name of ["entrance", "since", "copied"] as const) await setUpgradeState(watcher, name);
-    await watcher.query(`drop role if exists ${upgradeCopyRole}, ${upgradeRole}`);
+    for (const name of ["entrance", "since", "copied"] as const) await setUpgradeState(client, name);
+    await client.query(`drop role if exists ${upgradeCopyRole}, ${upgradeRole}`);
   });
 }

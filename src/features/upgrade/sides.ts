@@ -10,6 +10,7 @@ import { connect } from "../../postgres/connections.ts";
 import { Patroni } from "../../postgres/patroni.ts";
 import { ClientTools } from "../../replication/clientTools.ts";
 import type { Conninfo } from "../../replication/conninfo.ts";
+import type { WatchedSession } from "../../replication/lockWaits.ts";
 import { commandLine } from "../../util/commandLine.ts";
 import { until } from "../../util/until.ts";
 import { UserError } from "../../util/userError.ts";
@@ -30,6 +31,11 @@ export class Server implements AsyncDisposable {
     const client = this.clients.get(database) ?? connect(this.container, database);
     this.clients.set(database, client);
     return client;
+  }
+
+  /** The session in `database`, watched from the one in `postgres`. */
+  async watched(database: string, node: string, say: (line: string) => void): Promise<WatchedSession> {
+    return { client: await this.client(database), watcher: await this.client(), node, say };
   }
 
   async rows<Row extends QueryResultRow>(sql: string, database?: string, values?: unknown[]): Promise<Row[]> {
@@ -153,6 +159,8 @@ export const linksOf = async (pair: Pair): Promise<readonly Link[]> =>
 /** The name of a database in messages. */
 export const nameOf = ({ from, database }: Link): string =>
   from.plan.logical ? `${database} of ${from.scope.name}` : database;
+
+export const upgradeCommand = (stack: string): string => `${commandLine("upgrade")} --stack ${stack}`;
 
 export const slotPrefix = "postgres_cluster_upgrade_";
 

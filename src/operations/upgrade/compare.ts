@@ -2,7 +2,7 @@ import { hash } from "node:crypto";
 import { schema } from "../../features/upgrade/publish.ts";
 import type { Link, Server } from "../../features/upgrade/sides.ts";
 import { catchUp } from "../../features/upgrade/stream.ts";
-import { type ClientTools, exportSnapshot, parallelJobCount, searchPathQuery } from "../../replication/clientTools.ts";
+import { type ClientTools, exportSnapshot, searchPathQuery } from "../../replication/clientTools.ts";
 import { type ChecksumItem, type Checksums, computeChecksums } from "../../replication/compareData.ts";
 import { equalitySchema } from "../../replication/equality.ts";
 import { parseSchemaDump } from "../../replication/schemaDump.ts";
@@ -119,7 +119,7 @@ const comparisonRounds = 4;
  * changes in transit differ from round to round, while a lost or wrong row leaves the same difference in the same bucket.
  */
 export async function compareRows(link: Link, tools: ClientTools, update: Update): Promise<readonly string[]> {
-  const jobs = Math.ceil((await parallelJobCount(tools.container.engine)) / 2);
+  const jobs = Math.ceil((await tools.parallelJobCount()) / 2);
   using sourceSession = await tools.session("source");
   using targetSession = await tools.session("target");
   const read = async (only?: readonly Table[]) => {

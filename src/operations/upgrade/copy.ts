@@ -1,6 +1,6 @@
 import pg from "pg";
 import { upgradeRole } from "../../cluster/config/patroni.ts";
-import { type ClientTools, parallelJobCount, sharedDir, withProgressPolling } from "../../replication/clientTools.ts";
+import { type ClientTools, sharedDir, withProgressPolling } from "../../replication/clientTools.ts";
 import { restoreInOrder } from "../../replication/restoreInOrder.ts";
 import { formatBytes } from "../../util/units.ts";
 import { type DatabasePair, extensionTables, syncTables } from "./unreplicatedData.ts";
@@ -28,7 +28,7 @@ export async function dump(
   );
   const readSize = async () =>
     `${formatBytes(Number.parseInt(await tools.run(`du -sb ${sharedDir}/dump`), 10))} compressed`;
-  const jobs = await parallelJobCount(tools.container.engine);
+  const jobs = await tools.parallelJobCount();
   await using sourceTools = await tools.withProgramsOf((await from.container.inspect())!.Config.Image);
   await withProgressPolling(readSize, update, () =>
     sourceTools.run(script, `--jobs=${jobs}`, ...exclusions, ...(snapshot ? [`--snapshot=${snapshot}`] : [])),
@@ -60,7 +60,7 @@ export async function restore(pair: DatabasePair, tools: ClientTools, update: Up
   await to.rows(`alter database ${pg.escapeIdentifier(database)} connection limit -1`);
   const size = "select pg_database_size($1)::float8";
   const readSize = async () => formatBytes((await to.values<number>(size, "postgres", [database]))[0]!);
-  const jobs = await parallelJobCount(tools.container.engine);
+  const jobs = await tools.parallelJobCount();
   await tools.run(restoreSchemaScript);
   await restoreExtensionOwners(pair);
   await syncTables(pair, tools, extensionTables);

@@ -56,10 +56,7 @@ export async function prepareCutover(
     for (const { tools } of links) await analyze(tools, "target");
     const slotHandovers = await inParallel(pairs, (pair) => prepareCdcSlots(pair, update));
     const reserveSlot = async (to: Side, database: string, slot: string) =>
-      recreateSlot(
-        { client: await to.client(database), watcher: await to.client(), node: to.node, say: progress.note },
-        slot,
-      );
+      recreateSlot(await to.watched(database, to.node, progress.note), slot);
     for (const { to, database } of links) await reserveSlot(to, database, slotFor(database));
     for (const slot of slotsOfSubscribers(pairs, "to"))
       await reserveSlot(publisher.to, publisher.to.plan.database, slot);
@@ -72,12 +69,7 @@ export async function prepareCutover(
     const start = performance.now();
     await inParallel(pairs, ({ from }) => disconnectClients(from));
     await drain(publisher.from, slotsOfSubscribers(pairs, "from"));
-    const endLsns = await inParallel(pairs, (pair) =>
-      drainAll(
-        pair,
-        links.filter(({ from }) => from === pair.from),
-      ),
-    );
+    const endLsns = await inParallel(pairs, ({ from }) => drainAll(from, links));
     await inParallel(pairs, ({ from, to }) => syncGlobalObjects(from, to, "commit"));
     await inParallel(finalSyncs, (sync) => sync());
     const duplicates = await inParallel(slotHandovers, (finish, index) => finish(endLsns[index]!));
@@ -132,8 +124,9 @@ async function drain(from: Side, slots: readonly string[], timeout = 5000): Prom
   return endLsn;
 }
 
-/** Drains the slots of all databases. Throws a UserError if a change since the comparison was not replicated. */
-async function drainAll({ from }: Pair, links: readonly Link[]): Promise<string> {
+/** Drains the slots of all databases of `from`. Throws a UserError if a change since the comparison was not replicated. */
+async function drainAll(from: Side, allLinks: readonly Link[]): Promise<string> {
+  const links = allLinks.filter((link) => link.from === from);
   const databases = links.map(({ database }) => database);
   if (!isDeepStrictEqual(await from.databases(), databases))
     throw new UserError("A database was created or dropped during the cutover.");

@@ -26,12 +26,7 @@ export async function addRoles(from: Server, to: Server): Promise<void> {
   const missing = without(await readProperties(from), await readProperties(to)).filter(
     ({ database }) => database === null,
   );
-  await inPrivateTransaction(to, "commit", () =>
-    runAll(
-      to,
-      missing.map(({ make }) => make),
-    ),
-  );
+  await inPrivateTransaction(to, "commit", () => runAll(to, "make", missing));
 }
 
 /** Makes roles, passwords, and the owners, privileges and settings of databases match the source. With `rollback`, this is a dry run. */
@@ -40,19 +35,11 @@ export async function syncGlobalObjects(from: Server, to: Server, end: "commit" 
   const surplus = without(current, wanted).toReversed();
   if (surplus.length + without(wanted, current).length === 0) return;
   const { roles = [], others = [] } = Object.groupBy(surplus, ({ rank }) => (rank === 1 ? "roles" : "others"));
-  const undo = (properties: readonly GlobalProperty[]) =>
-    runAll(
-      to,
-      properties.flatMap(({ undo }) => undo ?? []),
-    );
   await inPrivateTransaction(to, end, async () => {
-    await undo(others);
+    await runAll(to, "undo", others);
     // Read the target again: a `revoke … cascade` may have removed more.
-    await runAll(
-      to,
-      without(wanted, await readProperties(to)).map(({ make }) => make),
-    );
-    await undo(roles);
+    await runAll(to, "make", without(wanted, await readProperties(to)));
+    await runAll(to, "undo", roles);
   });
 }
 
@@ -68,8 +55,8 @@ async function inPrivateTransaction(server: Server, end: string, work: () => Pro
   await server.rows(end);
 }
 
-async function runAll(server: Server, statements: readonly string[]): Promise<void> {
-  for (const statement of statements) {
+async function runAll(server: Server, action: "make" | "undo", properties: readonly GlobalProperty[]): Promise<void> {
+  for (const statement of properties.flatMap((property) => property[action] ?? [])) {
     await server.rows(statement).catch(({ message, detail }: DatabaseError) => {
       const details = [statement.replace(/ password '.*/s, " password …"), message, detail].filter(Boolean).join(": ");
       throw new UserError(`The other PostgreSQL version rejected a statement: ${details}`);

@@ -92,7 +92,7 @@ async function timeCopy(pair: DatabasePair, tools: ClientTools, update: (detail:
   const rollbacks =
     "select format('rollback prepared %L', gid) from pg_prepared_xacts where database = current_database()";
   for (const rollback of await from.values(rollbacks, database)) await from.rows(rollback, database);
-  await publish({ client: await from.client(database), watcher: await from.client(), node: "rehearsal", say: update });
+  await publish(await from.watched(database, "rehearsal", update));
   const start = performance.now();
   await dump(pair, tools, update);
   await restore(pair, tools, update);

@@ -10,7 +10,7 @@ import {
   subscribe,
   unsubscribe,
 } from "../../features/upgrade/stream.ts";
-import { type ClientTools, exportSnapshot, parallelJobCount } from "../../replication/clientTools.ts";
+import { type ClientTools, exportSnapshot } from "../../replication/clientTools.ts";
 import { computeChecksums } from "../../replication/compareData.ts";
 import { createSlotWithSnapshot } from "../../replication/snapshot.ts";
 import type { Progress } from "../../util/progress.ts";
@@ -99,12 +99,7 @@ async function copyAndSubscribe(link: Link, tools: ClientTools, progress: Progre
   const { from, to, database } = link;
   const name = nameOf(link);
   await dropCopy(link);
-  await publish({
-    client: await from.client(database),
-    watcher: await from.client(),
-    node: from.node,
-    say: progress.note,
-  });
+  await publish(await from.watched(database, from.node, progress.note));
   await from.rows(`delete from ${schema}.failures; delete from ${schema}.wordings`, database);
   try {
     using slotSession = await tools.session("source", `${asUpgrader} replication=database`);
@@ -123,10 +118,7 @@ async function copyAndSubscribe(link: Link, tools: ClientTools, progress: Progre
     await slotSession.queryValue("select 1;"); // releases the snapshot, which holds back vacuum
     await progress.step(`Writing ${name}`, (update) => restore(link, tools, update));
     using snapshotSession = await tools.session("target");
-    const [targetSnapshot, jobs] = await Promise.all([
-      exportSnapshot(snapshotSession),
-      parallelJobCount(tools.container.engine),
-    ]);
+    const [targetSnapshot, jobs] = await Promise.all([exportSnapshot(snapshotSession), tools.parallelJobCount()]);
     const [targetSchema, targetSums] = await progress.step(`Comparing ${name}`, (update) =>
       Promise.all([
         readSchema(to, database),

@@ -3,12 +3,20 @@ import { awaitSyncedSlots } from "../../cluster/nodes/syncedSlots.ts";
 import { readUpgradeState } from "../../cluster/upgradeState.ts";
 import { containerOf } from "../../docker/clusterContainers.ts";
 import { ensureRestoreTest } from "../../features/backups/temporaryCopy.ts";
-import { findPairs, linksOf, nameOf, openClientTools, type Pair, slotFor } from "../../features/upgrade/sides.ts";
+import {
+  findPairs,
+  linksOf,
+  nameOf,
+  openClientTools,
+  type Pair,
+  slotFor,
+  upgradeCommand,
+} from "../../features/upgrade/sides.ts";
 import { type ClusterPlan, containersWithRole } from "../../model/clusterPlan.ts";
 import { Connections } from "../../postgres/connections.ts";
 import { Patroni } from "../../postgres/patroni.ts";
-import { commandLine } from "../../util/commandLine.ts";
 import type { Progress } from "../../util/progress.ts";
+import { interruptibly } from "../../util/signals.ts";
 import { UserError } from "../../util/userError.ts";
 import { refuseInactiveSlots } from "./cdcClients.ts";
 import { type CutoverResult, prepareCutover, reconcileReplication, type VerifiedLink } from "./cutover.ts";
@@ -41,11 +49,10 @@ export async function startReplication(pairs: readonly Pair[], progress: Progres
   await awaitSlotsOnStandbys(pairs, progress);
 }
 
-/** Verifies that both sides are identical, and then cuts over. `runPause` wraps the part during which writes are paused. */
+/** Verifies that both sides are identical, and then cuts over. */
 export async function verifyAndCutOver(
   pairs: readonly Pair[],
   allowDataLoss: boolean,
-  runPause: (pause: () => Promise<CutoverResult>) => Promise<CutoverResult>,
   progress: Progress,
 ): Promise<CutoverResult> {
   await refuseObstacles(pairs);
@@ -67,10 +74,11 @@ export async function verifyAndCutOver(
       verified.push({ ...link, tools });
     }
   }
-  return await runPause(await prepareCutover(pairs, verified, progress));
+  // Ctrl-C must not leave clients waiting: once writes are paused, the cutover runs to its end.
+  return await interruptibly(await prepareCutover(pairs, verified, progress));
 }
 
-const recopyCommand = ({ to }: Pair) => `${commandLine("upgrade")} --stack ${to.plan.stack} --to ${to.version}`;
+const recopyCommand = ({ to }: Pair) => `${upgradeCommand(to.plan.stack)} --to ${to.version}`;
 
 async function refuseObstacles(pairs: readonly Pair[]): Promise<void> {
   const obstacles = (await Promise.all(pairs.map(({ from }) => findObstacles(from)))).flat();

@@ -1,7 +1,7 @@
 import pg from "pg";
 import { schema } from "../../features/upgrade/publish.ts";
 import type { Server } from "../../features/upgrade/sides.ts";
-import type { ClientTools } from "../../replication/clientTools.ts";
+import { type ClientTools, psql } from "../../replication/clientTools.ts";
 import { inTransaction } from "../../replication/lockWaits.ts";
 
 /** One database on two servers, which need not belong to a running cluster. */
@@ -71,7 +71,6 @@ export async function syncTables(
     return `${print(`delete from only ${name} ${condition}; copy ${name} (${common}) from stdin;`)}
       copy (select ${common} from only ${name} ${condition}) to stdout; ${print("\\.")}`;
   });
-  const psql = "psql -XAtq -v ON_ERROR_STOP=1";
   const script = [print("begin;"), ...parts, print("commit;")].join("\n");
   await tools.run(`printf %s "$1" | ${psql} -d service=source | ${psql} -d service=target`, script);
 }

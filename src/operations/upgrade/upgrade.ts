@@ -1,6 +1,7 @@
 import { dataVolumes } from "../../cluster/nodes/volumes.ts";
 import { containerOf, findReachableEngines } from "../../docker/clusterContainers.ts";
 import { describeError } from "../../docker/describeError.ts";
+import { upgradeCommand } from "../../features/upgrade/sides.ts";
 import { writeClusterRecord } from "../../health/clusterRecord.ts";
 import { versionOf } from "../../model/postgres/versions.ts";
 import {
@@ -64,8 +65,6 @@ export async function runUpgrade(action: Action, options: UpgradeOptions): Promi
   return run(await readPhase(readStack(stack)));
 }
 
-const upgradeCommand = (stack: string) => `${commandLine("upgrade")} --stack ${stack}`;
-
 const withAdvice = (cause: unknown, advice: string) => new UserError(`${describeError(cause)}\n${advice}`, { cause });
 
 function describeNextActions(stack: string): string {
@@ -119,9 +118,8 @@ async function replicate(stack: string): Promise<number> {
 async function cutOver({ stack, allowDataLoss = false }: UpgradeOptions): Promise<void> {
   const { plan, text, current, other } = readStack(stack);
   specFromText(stack, withVersion(stack, text, other!)); // throws if that version lacks a declared parameter
-  // Ctrl-C must not leave clients waiting: once writes are paused, the cutover runs to its end.
   const [outcome] = await Promise.allSettled([
-    withPairs(plan, (pairs) => verifyAndCutOver(pairs, allowDataLoss, interruptibly, createProgress())),
+    withPairs(plan, (pairs) => verifyAndCutOver(pairs, allowDataLoss, createProgress())),
   ]);
   if (outcome.status === "fulfilled") {
     const { pauseMs, slotsWithDuplicates } = outcome.value;
