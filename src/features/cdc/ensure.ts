@@ -3,8 +3,6 @@ import { createUnlessLost, type MissingObject } from "../../cluster/lostObjects.
 import { awaitSyncedSlots } from "../../cluster/nodes/syncedSlots.ts";
 import type { PrimaryContext, Repair } from "../../cluster/runtimeFeature.ts";
 import { containerOf } from "../../docker/clusterContainers.ts";
-import type { Container } from "../../docker/container.ts";
-import type { Connections } from "../../postgres/connections.ts";
 import { Patroni } from "../../postgres/patroni.ts";
 import { withLockRetry } from "../../replication/lockWaits.ts";
 import { dropSlot } from "../../replication/subscription.ts";
@@ -24,7 +22,8 @@ interface ExistingSlot {
 export async function ensureSlots(primary: PrimaryContext, repair: Repair): Promise<void> {
   const { plan, scope, container, connections, withClient } = primary;
   if (plan.slots.length === 0) return;
-  const existingSlots = await withClient(readSlots);
+  const query = "select slot_name as name, plugin, database, failover from pg_replication_slots";
+  const { rows: existingSlots } = await withClient((client) => client.query<ExistingSlot>(query));
   for (const slot of plan.slots) {
     const existing = existingSlots.find(({ name }) => name === slot.name);
     if (slot.remove) {
@@ -37,41 +36,28 @@ export async function ensureSlots(primary: PrimaryContext, repair: Repair): Prom
         contents: "the changes that its CDC client had not read",
       };
       await createUnlessLost(primary, repair, absent, async () => {
-        await createSlot(slot, container, connections);
+        await createSlot(slot, primary);
         await awaitSyncedSlots([slot.name], new Patroni(plan, scope), standbys, connections, slotSyncTimeoutMs, () =>
-          advanceSlot(slot, container, connections),
+          advanceSlot(slot, primary),
         );
       });
     } else if (existing.plugin !== slot.plugin || existing.database !== slot.database) {
       const what = `slot ${slot.name} with the plugin ${slot.plugin}, in database ${slot.database}`;
       await repair(what, async () => throwSlotMismatch(existing));
     } else if (!existing.failover) {
-      await repair(`slot ${slot.name}: enable synchronization to standbys`, () =>
-        enableFailover(slot, container, connections),
-      );
+      await repair(`slot ${slot.name}: enable synchronization to standbys`, () => enableFailover(slot, primary));
     }
   }
 }
 
-async function readSlots(client: Client): Promise<readonly ExistingSlot[]> {
-  const { rows } = await client.query<ExistingSlot>(
-    "select slot_name as name, plugin, database, failover from pg_replication_slots",
-  );
-  return rows;
-}
-
-async function createSlot({ name, plugin, database }: SlotSpec, primary: Container, connections: Connections) {
+async function createSlot({ name, plugin, database }: SlotSpec, { container, withClient }: PrimaryContext) {
   const query = "select pg_create_logical_replication_slot($1, $2, failover => true)";
-  await connections.use(
-    primary,
-    async (client) => {
-      if (plugin === "pgoutput") await ensurePublication(client, name);
-      await connections.use(primary, (watcher) =>
-        withLockRetry({ client, watcher, node: primary.name, say }, () => client.query(query, [name, plugin])),
-      );
-    },
-    database,
-  );
+  await withClient(async (client) => {
+    if (plugin === "pgoutput") await ensurePublication(client, name);
+    await withClient((watcher) =>
+      withLockRetry({ client, watcher, node: container.name, say }, () => client.query(query, [name, plugin])),
+    );
+  }, database);
 }
 
 /**
@@ -95,13 +81,11 @@ async function ensurePublication(client: Client, name: string): Promise<void> {
 const slotSyncTimeoutMs = 30_000;
 
 /** Advances a slot that has no client yet: a standby cannot synchronize a slot that is behind the position at which it began. */
-async function advanceSlot({ name, database }: SlotSpec, primary: Container, connections: Connections): Promise<void> {
+async function advanceSlot({ name, database }: SlotSpec, { withClient }: PrimaryContext): Promise<void> {
   const query = "select pg_log_standby_snapshot(), pg_replication_slot_advance($1, pg_current_wal_flush_lsn())";
-  await connections
-    .use(primary, (client) => client.query(query, [name]), database)
-    .catch((error) => {
-      if (error.code !== objectInUse) throw error; // a client is connected already
-    });
+  await withClient((client) => client.query(query, [name]), database).catch((error) => {
+    if (error.code !== objectInUse) throw error; // a client is connected already
+  });
 }
 
 const objectInUse = "55006";
@@ -113,14 +97,14 @@ function throwSlotMismatch({ name, plugin, database }: ExistingSlot): never {
 }
 
 /** Makes a client-created slot a failover slot. That needs an inactive slot, so its client is disconnected, and reconnects by itself. */
-async function enableFailover({ name, database }: SlotSpec, primary: Container, connections: Connections) {
+async function enableFailover({ name, database }: SlotSpec, { container, withClient }: PrimaryContext) {
   const psql = ["psql", "-Xqd", `dbname=${database} replication=database`, "-c"];
   let reason = "";
   await until(
     async () => {
       const terminateClient = "select pg_terminate_backend(active_pid) from pg_replication_slots where slot_name = $1";
-      await connections.use(primary, (client) => client.query(terminateClient, [name]));
-      const { exitCode, stderr } = await primary.exec([...psql, `ALTER_REPLICATION_SLOT ${name} (FAILOVER true)`]);
+      await withClient((client) => client.query(terminateClient, [name]));
+      const { exitCode, stderr } = await container.exec([...psql, `ALTER_REPLICATION_SLOT ${name} (FAILOVER true)`]);
       reason = stderr.trim();
       return exitCode === 0 || undefined;
     },

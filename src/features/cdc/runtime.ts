@@ -34,14 +34,15 @@ export const slots: RuntimeFeature = {
 
 export function examineSlots(evidence: Evidence, scope: ScopePlan): Finding[] {
   const [primary] = writableNodes(evidence, scope);
-  const slots = (primary && serverOf(evidence, primary)?.slots) || [];
+  if (primary === undefined) return examineStandbyOnlySlots(evidence, scope, []);
+  const slots = serverOf(evidence, primary)?.slots ?? [];
   const others = slots.filter(({ name }) => name !== archiveSlot); // the backup checks cover that slot
   const retention = others.map(({ name, status, active, kept, left }) => {
     const node = scope.nodes.find((each) => slotOf(each) === name);
     const subject = node === undefined ? `slot ${name}` : "its slot";
     if (status === "lost") {
       // A running node gets a new slot, and is re-cloned if necessary.
-      const remedy = node ? upRepairs(evidence.plan) : lostSlotRemedy(evidence, name, primary!);
+      const remedy = node ? upRepairs(evidence.plan) : lostSlotRemedy(evidence, name, primary);
       return fail("slot", `${subject} is lost: it fell behind by more than max_slot_wal_keep_size`, remedy, node);
     }
     const retained = `${subject} holds back ${formatBytes(Math.max(0, kept ?? 0))} of WAL`;
@@ -54,19 +55,20 @@ export function examineSlots(evidence: Evidence, scope: ScopePlan): Finding[] {
       const remedy = node
         ? "bring the node back soon, or raise the limit"
         : active
-          ? activeSlotRemedy(evidence, name, primary!)
-          : `start its CDC client soon, or raise the limit; if the slot is not needed: ${dropSlotCommand(evidence, name, primary!)}`;
+          ? activeSlotRemedy(evidence, name, primary)
+          : `start its CDC client soon, or raise the limit; if the slot is not needed: ${dropSlotCommand(evidence, name, primary)}`;
       return fail("slot", detail, remedy, node);
     }
     return pass("slot", retained, node);
   });
-  const declared = scope.follows ? [] : examineSlotSync(evidence, scope, primary);
+  // `ensureSlots` reports a slot that the primary lacks, as drift or as a loss.
+  const declared = evidence.plan.slots
+    .filter(({ name, remove }) => !remove && slots.some((slot) => slot.name === name))
+    .map(({ name }) => name);
+  const sync = scope.follows ? [] : examineSlotSync(evidence, scope, declared);
+  const capacity = examineSlotCapacity(evidence, scope, primary, slots.length);
   // For the declared slots on the primary, `examineSlotSync` has already reported which standbys lack them, and why.
-  const reported = slots
-    .map(({ name }) => name)
-    .filter((name) => evidence.plan.slots.some((slot) => slot.name === name && !slot.remove));
-  const capacity = primary ? examineSlotCapacity(evidence, scope, primary, slots.length) : [];
-  return [...retention, ...declared, ...capacity, ...examineStandbyOnlySlots(evidence, scope, reported)];
+  return [...retention, ...sync, ...capacity, ...examineStandbyOnlySlots(evidence, scope, declared)];
 }
 
 /** Nodes need slots too, so CDC clients can use up the slot that the next node would need. */
@@ -103,20 +105,16 @@ function activeSlotRemedy({ plan }: Evidence, name: string, primary: string): st
 }
 
 /** Checks that the declared CDC slots are synchronized to every standby, so that they survive a failover. */
-function examineSlotSync(evidence: Evidence, scope: ScopePlan, primary: string | undefined): Finding[] {
-  const { logical, slots } = evidence.plan;
-  const primarySlots = primary && serverOf(evidence, primary)?.slots;
-  if (!primarySlots || (logical && scope.name !== logical.publisher)) return [];
-  return slots.flatMap(({ name, remove }) => {
-    // `ensureSlots` reports a slot that the primary lacks, as drift or as a loss.
-    if (remove || primarySlots.every((slot) => slot.name !== name)) return [];
+function examineSlotSync(evidence: Evidence, scope: ScopePlan, declared: readonly string[]): Finding[] {
+  const { logical } = evidence.plan;
+  if (logical && scope.name !== logical.publisher) return [];
+  return declared.flatMap((name) => {
     const unsynced = scope.nodes.filter((node) => {
       const server = serverOf(evidence, node);
       return (
         server?.standby && !server.slots.some((slot) => slot.name === name && slot.copied && slot.status !== "lost")
       );
     });
-    if (unsynced.length === 0) return [];
     const what = `slot ${name} is not synchronized to this standby yet: after a failover to it, the CDC client would miss changes`;
     const remedyOn = (node: string) =>
       serverOf(evidence, node)?.slots.some((slot) => slot.name === name && slot.copied === false)

@@ -19,12 +19,15 @@ export async function ensureDatabases(primary: PrimaryContext, repair: Repair): 
   const databases = plan.databases.filter(({ name }) => servesClients || name === plan.database);
   const roles = servesClients ? plan.roles : [];
   const others = databases.filter(({ name }) => name !== plan.database);
+  const wanted = namesOf(others.filter(({ remove }) => !remove));
+  const owners = wanted.map((name) => ({ ...loginRole(name, primary.passwords[name]), owns: true as const }));
   await withClient(async (client) => {
     await dropRemoved(client, primary, others, roles, repair);
-    await createDatabases(client, primary, others, repair);
+    await repairRoles(client, owners, repair);
+    for (const name of wanted) await ensureDatabase(client, primary, name, repair);
     await ensureRoles(client, primary, roles, repair);
   });
-  await reconcileOwners(primary, others, repair);
+  await reconcileOwners(primary, wanted, repair);
   const withExtensions = databases.filter(
     ({ remove, extensions, removedExtensions }) => !remove && (extensions.length > 0 || removedExtensions),
   );
@@ -114,15 +117,3 @@ const delegatedGrants = `select distinct format('set role %s; revoke all%s on %s
         union all select 'database', tableoid, oid, null, datdba, datacl from pg_database where datname = current_database()
        ) things (kind, class, oid, attname, owner, acl), aclexplode(acl)
   where grantee = $1::text::regrole and grantor not in (owner, grantee)`;
-
-async function createDatabases(
-  client: Client,
-  primary: PrimaryContext,
-  databases: readonly DatabaseSpec[],
-  repair: Repair,
-): Promise<void> {
-  const wanted = databases.filter(({ remove }) => !remove);
-  const owners = wanted.map(({ name }) => ({ ...loginRole(name, primary.passwords[name]), owns: true as const }));
-  await repairRoles(client, owners, repair);
-  for (const { name } of wanted) await ensureDatabase(client, primary, name, repair);
-}

@@ -1,6 +1,5 @@
 import pg, { type Client } from "pg";
 import type { PrimaryContext, Repair } from "../../cluster/runtimeFeature.ts";
-import type { DatabaseSpec } from "../../model/declaredObjects.ts";
 import { UserError } from "../../util/userError.ts";
 
 /** The catalogs of objects whose owner no command can change, or that only a superuser can own. */
@@ -21,10 +20,9 @@ const previousOwnersQuery = `select datname as database, pg_get_userbyid(datdba)
  */
 export async function reconcileOwners(
   { plan, withClient }: PrimaryContext,
-  databases: readonly DatabaseSpec[],
+  names: readonly string[],
   repair: Repair,
 ): Promise<void> {
-  const names = databases.filter(({ remove }) => !remove).map(({ name }) => name);
   const ownership = await withClient((client) =>
     client.query<{ database: string; owner: string; others: string[] }>(previousOwnersQuery, [names, plan.owner]),
   );
@@ -35,7 +33,7 @@ export async function reconcileOwners(
       await client.query("begin");
       await client.query("set local lock_timeout = '30s'");
       if (owner !== database) await client.query(`alter database ${quoted} owner to ${quoted}`);
-      for (const previous of others) await transferOwnership(client, database, previous, database);
+      for (const previous of others) await transferOwnership(client, database, previous);
       await client.query("commit");
     };
     const transferNotes = others.map(
@@ -80,11 +78,11 @@ const defaultsAndMappingsQuery = `with given as (
     from pg_user_mappings where umuser = $1::regrole`;
 
 /**
- * Transfers all of a role's objects in this database, and in no other, to `owner`. Clients that log in as the previous owner keep
- * working, and run as `owner` here from their next connection on. The caller holds a transaction.
+ * Transfers all of a role's objects in this database, and in no other, to the role of the database's name. Clients that log in as the
+ * previous owner keep working, and run as the new owner here from their next connection on. The caller holds a transaction.
  */
-async function transferOwnership(client: Client, database: string, previous: string, owner: string): Promise<void> {
-  const [from, to] = [previous, owner].map(pg.escapeIdentifier);
+async function transferOwnership(client: Client, database: string, previous: string): Promise<void> {
+  const [from, to] = [previous, database].map(pg.escapeIdentifier);
   const { rows } = await client.query<{ start: string }>(ownedObjectsQuery, [from]);
   for (const { start } of rows) await client.query(`${start} owner to ${to}`);
   const others = await client.query<{ statement: string }>(defaultsAndMappingsQuery, [from, to]);

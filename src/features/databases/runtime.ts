@@ -1,3 +1,4 @@
+import pg from "pg";
 import { type Database, listSwitchoverLosses, readDatabases } from "../../cluster/nodes/unreplicatedData.ts";
 import type { RuntimeFeature } from "../../cluster/runtimeFeature.ts";
 import { containerOf } from "../../docker/clusterContainers.ts";
@@ -66,7 +67,7 @@ function examineDatabases(evidence: Evidence, scope: ScopePlan): Finding[] {
       return fail("collation", what, psqlCommand(psql, name, [...reindex, refresh]), primary);
     });
     if (outdated) {
-      const quoted = `"${name.replaceAll('"', '""')}"`;
+      const quoted = pg.escapeIdentifier(name);
       const statements = [
         `reindex database concurrently ${quoted}`,
         `alter database ${quoted} refresh collation version`,
