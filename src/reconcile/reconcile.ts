@@ -69,7 +69,7 @@ export async function reconcileCluster(
       return [reconcileCpuLimit(container, node, applyAndLog()), updateMemoryLimit(container)];
     }),
   );
-  if (plan.logical) await reconcileLogical(plan, plan.logical, connections, say);
+  if (plan.logical) await reconcileLogical(plan, plan.logical, connections);
   recordData(plan.stack, plan.database);
   return verify(fullPlan, secrets, connections);
 }

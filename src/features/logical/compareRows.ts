@@ -61,9 +61,10 @@ export async function compareTables(
   const { node, publications, publisher, subscriber } = target;
   for (const client of [publisher, subscriber]) await client.query(hashSettings);
   const query = { publisher: await unprivilegedQuery(publisher), subscriber: await unprivilegedQuery(subscriber) };
+  const context = { ...target, query };
   const { rows } = await publisher.query<ComparedTable>(tablesQuery, [publications]);
   const tables = rows.filter(({ table }) => !except.includes(table));
-  const equal = await findEqualSmallTables({ ...target, query }, tables);
+  const equal = await findEqualSmallTables(context, tables);
   const results: TableComparison[] = [];
   const deadline = performance.now() + timeLimitSeconds * 1000;
   for (const [index, table] of tables.entries()) {
@@ -71,7 +72,7 @@ export async function compareTables(
     const compare = table.key.length > 0 ? compareByKey : compareWholeTable;
     const result = table.unpublished
       ? { rows: 0, skipped: `${table.unpublished} is not published, so copies may differ`, differences: [] }
-      : (equal.get(table.table) ?? (await compare({ ...target, query }, table, budgetMs)));
+      : (equal.get(table.table) ?? (await compare(context, table, budgetMs)));
     const triggers = result.differences.length > 0 ? (await subscriber.query(triggersQuery, [table.table])).rows : [];
     results.push({ node, table: table.table, ...result, triggers });
   }
@@ -165,8 +166,8 @@ async function compareByKey(context: Context, table: ComparedTable, budgetMs: nu
     }
     rows += range!.rows;
     const elapsedMs = performance.now() - started;
-    if ((isLast && !sampled) || elapsedMs > budgetMs || differences.length >= maxDifferences) {
-      const complete = isLast && !sampled;
+    const complete = isLast && !sampled;
+    if (complete || elapsedMs > budgetMs || differences.length >= maxDifferences) {
       const skipped = [
         ...(complete ? [] : [`sampled ${pluralize(rows, "row")} in ${Math.round(elapsedMs / 1000)} s`]),
         ...(unstable > 0 ? [`${pluralize(unstable, "row")} changed too often to compare`] : []),

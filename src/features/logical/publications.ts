@@ -116,7 +116,7 @@ function createPublicationSql({ tables, allTables, operations }: PublicationSpec
 
 /** Finds problems that arose after the publications were created, such as a table without a key in a published schema. */
 export async function examinePublications(client: Client, { publications }: LogicalSpec): Promise<readonly string[]> {
-  const problems = [...(await findColumnConflicts(client, publications))];
+  const problems = await findColumnConflicts(client, publications);
   const tolerated = await findTablesWithoutIdentity(client);
   for (const [index, publication] of publications.entries()) {
     await client.query("begin");

@@ -4,6 +4,7 @@ import type { ClusterPlan } from "../../model/clusterPlan.ts";
 import type { Connections } from "../../postgres/connections.ts";
 import { inTransaction, maxLockWaitMs, type WatchedSession, withLockRetry } from "../../replication/lockWaits.ts";
 import { dropSlot, subscriberSlotPrefix } from "../../replication/subscription.ts";
+import { say } from "../../util/progress.ts";
 import { UserError } from "../../util/userError.ts";
 import { seedFromBaseBackup, subscribeAfterBaseBackup } from "./baseBackup.ts";
 import { dryRunChanges } from "./dryRun.ts";
@@ -28,14 +29,9 @@ import { reconcileSubscriber } from "./subscriptions.ts";
  * Reconciles the schema, publications and subscriptions with the stack file. Each step reads the current state first, so a run can be
  * interrupted at any point and the next run completes it.
  */
-export async function reconcileLogical(
-  plan: ClusterPlan,
-  spec: LogicalSpec,
-  connections: Connections,
-  say: (line: string) => void,
-): Promise<void> {
+export async function reconcileLogical(plan: ClusterPlan, spec: LogicalSpec, connections: Connections): Promise<void> {
   try {
-    await reconcile(plan, spec, connections, say);
+    await reconcile(plan, spec, connections);
   } catch (error) {
     // An out-of-memory crash can make any step fail, so report that as the cause.
     const row = await findOversizedRow(plan, connections);
@@ -43,12 +39,7 @@ export async function reconcileLogical(
   }
 }
 
-async function reconcile(
-  plan: ClusterPlan,
-  spec: LogicalSpec,
-  connections: Connections,
-  say: (line: string) => void,
-): Promise<void> {
+async function reconcile(plan: ClusterPlan, spec: LogicalSpec, connections: Connections): Promise<void> {
   const withSession = <T>(scope: string, work: (session: WatchedSession, container: Container) => Promise<T>) =>
     onPrimary(plan, scope, connections, (client, container, node) =>
       connections.use(container, (watcher) => work({ client, watcher, node, say }, container), plan.database),
@@ -119,7 +110,7 @@ async function recordMissedChanges(
   spec: LogicalSpec,
   node: string,
   publisher: Client,
-  { client, say }: WatchedSession,
+  { client }: WatchedSession,
 ): Promise<void> {
   const { rowCount } = await client.query("select from pg_subscription where subname = $1", [subscriptionName(node)]);
   if (rowCount === 0) return;

@@ -154,9 +154,7 @@ function examineSubscriber(plan: ClusterPlan, node: string, connections: Connect
            from pg_subscription where subname = $1`,
         [slot],
       );
-      const inState = (state: SubscriberState["state"], workerError?: WorkerError): SubscriberState => {
-        return { node, container, state, workerError, drift: [], tables: [] };
-      };
+      const inState = (state: SubscriberState["state"]) => ({ node, container, state, drift: [], tables: [] });
       if (rows.length === 0) return inState("unsubscribed");
       if (!rows[0].enabled) return inState("disabled");
       if (!(await hasValidSlot(publisher, slot))) return inState("slotLost");
@@ -185,7 +183,7 @@ function examineSubscriber(plan: ClusterPlan, node: string, connections: Connect
         const workerError = parseWorkerErrors(await container.logTail(200)).findLast(isRelevant);
         const mayBeBlocked = stalled && (workerError === undefined || /lock timeout/.test(workerError.message));
         const blockedBy = mayBeBlocked ? await findWorkerBlockers(subscriber) : [];
-        return { ...inState(stalled ? "stalled" : "syncing", workerError), blockedBy };
+        return { ...inState(stalled ? "stalled" : "syncing"), workerError, blockedBy };
       }
       const target = { node, publications: publicationsOf(plan.logical!, node), slot, publisher, subscriber };
       const drift = await findTableDrift(target);

@@ -1,7 +1,7 @@
 import { hash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Node } from "libpg-query";
+import type { Node, RawStmt } from "libpg-query";
 import pg, { type Client } from "pg";
 import { UserError } from "../../util/userError.ts";
 import { runAs } from "./privileges.ts";
@@ -54,7 +54,7 @@ export async function readSchemaFiles(paths: readonly string[]): Promise<readonl
     // Remove the psql meta-commands that pg_dump writes.
     const sql = text.replace(/^[ \t]*\\(?:un)?restrict .*$/gm, "");
     try {
-      const statements: readonly Statement[] = sql.trim() === "" ? [] : (parseSync(sql).stmts ?? []);
+      const statements: readonly RawStmt[] = sql.trim() === "" ? [] : (parseSync(sql).stmts ?? []);
       const addsEnumValue = statements.some(
         ({ stmt }) => stmt && "AlterEnumStmt" in stmt && !stmt.AlterEnumStmt.oldVal,
       );
@@ -76,14 +76,8 @@ export function groupIntoTransactions(files: readonly SchemaFile[]): readonly (r
   return [files.slice(0, end), ...groupIntoTransactions(files.slice(end))];
 }
 
-interface Statement {
-  readonly stmt?: Node;
-  /** In bytes. */
-  readonly stmt_location?: number;
-  readonly stmt_len?: number;
-}
-
-function groupStatements(sql: string, statements: readonly Statement[]): StatementGroup[] {
+function groupStatements(sql: string, statements: readonly RawStmt[]): StatementGroup[] {
+  // The parser gives locations and lengths in bytes.
   const bytes = Buffer.from(sql);
   const parts: { changesRows: boolean; sql: string }[] = [];
   for (const { stmt = {} as Node, stmt_location: start = 0, stmt_len: length } of statements) {

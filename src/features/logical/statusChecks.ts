@@ -62,12 +62,12 @@ export async function observeSubscriptions(
       const primary = primaryOf(node);
       if (primary === undefined) continue;
       const errors = parseWorkerErrors(await containerOf(plan, primary).logTail(200));
-      const slotIsValid = await hasValidSlot(publisher, subscriptionName(node));
+      const hasSlot = await hasValidSlot(publisher, subscriptionName(node));
       await onNode(primary, async (subscriber) => {
         const state = await readSubscriptionState(logical, node, publisher, subscriber);
         const mayBeBlocked = !state.isApplying && /lock timeout/.test(errors.at(-1)?.message ?? "");
         const blockedBy = mayBeBlocked ? await findWorkerBlockers(subscriber) : [];
-        subscribers.push({ ...state, node, primary, hasSlot: slotIsValid, errors, blockedBy });
+        subscribers.push({ ...state, node, primary, hasSlot, errors, blockedBy });
       });
     }
     const { replicatesDdl } = (await publisher.query(`select ${ddlTriggersEnabled} as "replicatesDdl"`)).rows[0];

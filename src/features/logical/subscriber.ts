@@ -1,7 +1,7 @@
 import type { Client } from "pg";
 import type { Container } from "../../docker/container.ts";
 import type { Address } from "../../model/addresses.ts";
-import type { ClusterPlan } from "../../model/clusterPlan.ts";
+import { type ClusterPlan, slotOf } from "../../model/clusterPlan.ts";
 import { internalHostName, paths } from "../../model/paths.ts";
 import type { Connections } from "../../postgres/connections.ts";
 import { Patroni } from "../../postgres/patroni.ts";
@@ -11,7 +11,7 @@ import { UserError } from "../../util/userError.ts";
 import type { LogicalSpec } from "./keys.ts";
 
 /** The name of a node's subscription, and of its slot on the publisher. */
-export const subscriptionName = (node: string): string => `${subscriberSlotPrefix}${node.replaceAll("-", "_")}`;
+export const subscriptionName = (node: string): string => `${subscriberSlotPrefix}${slotOf(node)}`;
 
 /** Connects through the local proxy by default. It routes to the publisher's primary, so subscriptions survive a failover. */
 export function publisherConninfo(

@@ -23,19 +23,21 @@ import {
 
 /** Reconciles one subscriber with the stack file, and copies what it lacks: the schema, and the rows of individual tables. */
 export async function reconcileSubscriber(subscriber: Subscriber): Promise<void> {
+  const { plan, node, local, publisher, container } = subscriber;
   await copySchema(subscriber);
   await reassignToOwner(subscriber);
-  const { searchPath } = await readOwnerContext(subscriber.publisher.client, subscriber.plan.owner);
-  await subscriber.local.client.query("select postgres_cluster.pin_search_paths($1)", [searchPath]);
-  const name = subscriptionName(subscriber.node);
-  if (!(await canResume(subscriber))) await subscribe(subscriber);
+  const { searchPath } = await readOwnerContext(publisher.client, plan.owner);
+  await local.client.query("select postgres_cluster.pin_search_paths($1)", [searchPath]);
+  const name = subscriptionName(node);
+  const canResume = (await hasSubscription(local.client, name)) && (await hasValidSlot(publisher.client, name));
+  if (!canResume) await subscribe(subscriber);
   const dropped = [await dropNotValidChecks(subscriber)];
   await setSubscribedPublications(subscriber);
   if (!(await shouldUseBinary(subscriber))) await setBinary(subscriber, false); // or catching up would fail
   const published = await readPublishedTables(subscriber);
-  const { plan, node, local, publisher, container } = subscriber;
+  const readLastError = async () => parseWorkerErrors(await container.logTail(200)).at(-1);
   const diagnose = async () => {
-    const error = parseWorkerErrors(await container.logTail(200)).at(-1);
+    const error = await readLastError();
     const remedy = /conflicting key|duplicate key/.test(error?.message ?? "")
       ? `What to do: ${remedyText(remedyFor(plan, node, container, error))}`
       : "Run `verify` for a remedy.";
@@ -49,14 +51,14 @@ export async function reconcileSubscriber(subscriber: Subscriber): Promise<void>
   };
   // The table in the worker's error is repaired first. Others may only be lagging, and need schemas or types that are still queued.
   const failingTables = async () => {
-    const name = parseWorkerErrors(await container.logTail(200)).at(-1)?.table;
+    const name = (await readLastError())?.table;
     return published.filter(({ table }) => name !== undefined && quoteTableName(table) === quoteTableName(name));
   };
   // The publisher rejects changes whose row a subscriber cannot look up (replicaIdentity.sql), but one may already be in the WAL.
   // Synchronizing the table again starts after that change.
   const resynced = new Set<string>();
   const resyncOnLookupError = async (error: unknown): Promise<void> => {
-    const { message = "" } = parseWorkerErrors(await container.logTail(200)).at(-1) ?? {};
+    const { message = "" } = (await readLastError()) ?? {};
     const [failing] = await failingTables();
     if (!(error instanceof UserError) || !rowLookupFailed.test(message) || !failing || resynced.has(failing.table))
       throw error;
@@ -77,19 +79,15 @@ export async function reconcileSubscriber(subscriber: Subscriber): Promise<void>
   if (dropped.includes(true)) await repairTables(subscriber, await readPublishedTables(subscriber), catchUp);
 }
 
-/** Whether the subscription exists and its slot is still valid. */
-async function canResume({ node, local, publisher }: Subscriber): Promise<boolean> {
-  const name = subscriptionName(node);
-  const subscription = await local.client.query("select from pg_subscription where subname = $1", [name]);
-  return subscription.rowCount === 1 && (await hasValidSlot(publisher.client, name));
+async function hasSubscription(client: Client, name: string): Promise<boolean> {
+  return (await client.query("select from pg_subscription where subname = $1", [name])).rowCount === 1;
 }
 
 /** Creates the slot and the subscription from scratch. Tables that were copied before are copied again. */
 async function subscribe(subscriber: Subscriber): Promise<void> {
   const { node, local, publisher } = subscriber;
   const name = subscriptionName(node);
-  const { rowCount } = await local.client.query("select from pg_subscription where subname = $1", [name]);
-  if (rowCount === 1) {
+  if (await hasSubscription(local.client, name)) {
     local.say(`${node}: the replication slot is lost, so all tables are copied again`);
     await dropSubscription(local.client, name);
   }
@@ -165,10 +163,8 @@ const nameList = (names: readonly string[]): string => names.map(pg.escapeIdenti
  */
 async function shouldUseBinary(subscriber: Subscriber): Promise<boolean> {
   const tables = (await readPublishedTables(subscriber)).map(({ table }) => table);
-  const [originals, copies] = [
-    await readColumns(subscriber.publisher.client, tables),
-    await readColumns(subscriber.local.client, tables),
-  ];
+  const originals = await readColumns(subscriber.publisher.client, tables);
+  const copies = await readColumns(subscriber.local.client, tables);
   return (
     [...originals.values()].some(({ type }) => type === "bytea") &&
     [...originals].every(([name, { type, binaryIo }]) => binaryIo && [type, undefined].includes(copies.get(name)?.type))

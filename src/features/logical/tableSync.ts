@@ -1,5 +1,4 @@
 import type { Client } from "pg";
-import type { Container } from "../../docker/container.ts";
 import {
   type Blocker,
   blockersQuery,
@@ -136,7 +135,8 @@ export const ddlQueueTable = "postgres_cluster.statements";
 const syncStallTimeoutMs = 180_000;
 
 /** Waits until table synchronization has finished for every subscribed table. */
-export async function waitForTableSync({ node, container, local, publisher }: Subscriber): Promise<void> {
+export async function waitForTableSync(subscriber: Subscriber): Promise<void> {
+  const { node, container, local, publisher } = subscriber;
   const query = `select count(*) filter (where srsubstate <> 'r')::int as missing, count(*)::int as tables,
       (select coalesce(sum(bytes_processed), 0) from pg_stat_progress_copy) as bytes
     from pg_subscription_rel join pg_subscription s on s.oid = srsubid where subname = $1`;
@@ -154,7 +154,7 @@ export async function waitForTableSync({ node, container, local, publisher }: Su
       lastSummary = summary;
       if (progress !== `${summary} ${bytes}`) progressAt = performance.now();
       progress = `${summary} ${bytes}`;
-      if (performance.now() - progressAt > 10_000 && (await restartStuckSync(local, container, node)))
+      if (performance.now() - progressAt > 10_000 && (await restartStuckSync(subscriber)))
         progressAt = performance.now();
       const blocking = performance.now() - progressAt > 2_000 ? await readBlockers() : [];
       const ids = blocking.map(({ id }) => id).join();
@@ -180,14 +180,14 @@ export async function waitForTableSync({ node, container, local, publisher }: Su
  * Restarts synchronizations that are stuck in their catch-up phase, and returns whether there were any. In that phase a worker reads the
  * changes of all tables, and fails forever on a table that has since been renamed or dropped. A new copy starts after those changes.
  */
-async function restartStuckSync({ client, say }: WatchedSession, container: Container, node: string): Promise<boolean> {
-  const { rows } = await client.query(
+async function restartStuckSync({ node, container, local }: Subscriber): Promise<boolean> {
+  const { rows } = await local.client.query(
     "select srrelid::regclass::text as table from pg_subscription_rel join pg_subscription s on s.oid = srsubid where subname = $1 and srsubstate = 'f'",
     [subscriptionName(node)],
   );
   if (rows.length === 0 || !/relation ".*" does not exist/.test(await describeLastWorkerError(container))) return false;
   const tables = rows.map(({ table }) => table);
-  say(`${node}: restarting the copy of ${tables.join(", ")}: other tables were renamed or dropped meanwhile`);
-  await client.query("select postgres_cluster.copy_again(variadic $1)", [tables]);
+  local.say(`${node}: restarting the copy of ${tables.join(", ")}: other tables were renamed or dropped meanwhile`);
+  await local.client.query("select postgres_cluster.copy_again(variadic $1)", [tables]);
   return true;
 }
