@@ -9,19 +9,18 @@ import type { RecordedResource, StackState } from "../pulumi/state.ts";
 import { commandLine } from "../util/commandLine.ts";
 import { UserError } from "../util/userError.ts";
 
+const compareReachableHosts = async (plan: ClusterPlan, state: StackState) =>
+  compareWithState(plan.stack, await findReachableEngines(plan), state);
+
 /**
  * For the Pulumi program: throws a UserError if the cluster has containers and the state knows none of them. They would get this
  * state's certificates and passwords. `isInProgram`: there is no stack file, so the `destroy` command can't help.
  */
 export async function refuseUnknownCluster(plan: ClusterPlan, state: StackState, isInProgram: boolean): Promise<void> {
-  const { unknownContainers: strangers, knowsSome } = await compareWithState(
-    plan.stack,
-    await findReachableEngines(plan),
-    state,
-  );
-  if (knowsSome || strangers.length === 0) return;
+  const { unknownContainers, knowsSome } = await compareReachableHosts(plan, state);
+  if (knowsSome || unknownContainers.length === 0) return;
   const lines = [
-    `${plan.stack} has containers that Pulumi's state does not know: ${strangers.toSorted().join(", ")}. Nothing was changed.`,
+    `${plan.stack} has containers that Pulumi's state does not know: ${unknownContainers.toSorted().join(", ")}. Nothing was changed.`,
     ...(isInProgram ? [] : [otherProjectAdvice(plan.stack)]),
     "Their state is elsewhere, or it was lost. PULUMI_BACKEND_URL or `pulumi login` select the backend that holds it.",
   ];
@@ -35,12 +34,8 @@ async function manualRecoverySteps(plan: ClusterPlan): Promise<readonly string[]
   const commands = plan.hosts
     .filter(({ name }) => !unreachableHosts.has(name))
     .map(async (host) => {
-      const { unknownContainers: strangers } = await compareWithState(
-        plan.stack,
-        [engineOf(plan, host.name)],
-        emptyState,
-      );
-      const names = strangers.toSorted().join(" ");
+      const { unknownContainers } = await compareWithState(plan.stack, [engineOf(plan, host.name)], emptyState);
+      const names = unknownContainers.toSorted().join(" ");
       const steps = [
         ...(names ? [dockerCommandOnHost(host, "stop", names), dockerCommandOnHost(host, "rm", names)] : []),
         dockerCommandOnHost(host, "network rm", plan.network),
@@ -58,12 +53,8 @@ const emptyState: StackState = { resources: [], pending: [] };
 
 /** Finds containers that another tool, such as Watchtower, has recreated in a cluster that the state knows. `up` replaces them. */
 export async function findForeignContainers(plan: ClusterPlan, state: StackState): Promise<readonly ContainerPlan[]> {
-  const { unknownContainers: strangers, knowsSome } = await compareWithState(
-    plan.stack,
-    await findReachableEngines(plan),
-    state,
-  );
-  return plan.containers.filter(({ container }) => knowsSome && strangers.includes(container));
+  const { unknownContainers, knowsSome } = await compareReachableHosts(plan, state);
+  return plan.containers.filter(({ container }) => knowsSome && unknownContainers.includes(container));
 }
 
 /** Adds the impact of replacing foreign containers. The text stands where the review names a changed property: "another …". */
@@ -114,12 +105,8 @@ export async function refuseStaleState(
   const record = await findClusterRecord(declared);
   if (record === undefined) return;
   const { stack } = record.plan;
-  const { unknownContainers: strangers } = await compareWithState(
-    stack,
-    await findReachableEngines(record.plan),
-    state,
-  );
-  const risks = staleStateRisks(state.resources, { ...record, prefix, unknown: strangers });
+  const { unknownContainers } = await compareReachableHosts(record.plan, state);
+  const risks = staleStateRisks(state.resources, { ...record, prefix, unknown: unknownContainers });
   if (risks.length === 0) return;
   throw new UserError(
     [
