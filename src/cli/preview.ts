@@ -19,17 +19,11 @@ import {
 import { planCluster } from "../plan/planCluster.ts";
 import { loadSpecFromFile } from "../plan/stackFile/fromFile.ts";
 import { Connections } from "../postgres/connections.ts";
-import {
-  changedPropertiesOf,
-  type PreviewStep,
-  readPreviewSteps,
-  replacedContainers,
-  resourceNameOf,
-} from "../pulumi/previewSteps.ts";
+import { changedPropertiesOf, type PreviewStep, readPreviewSteps, replacedContainers } from "../pulumi/previewSteps.ts";
 import { preflightDrift } from "../pulumi/programVariables.ts";
 import { refuseRenamedStack } from "../pulumi/renamedStack.ts";
 import { runPulumi } from "../pulumi/runPulumi.ts";
-import { readStackState } from "../pulumi/state.ts";
+import { readStackState, resourceNameOf } from "../pulumi/state.ts";
 import { excludeHostArgs, findUnreachableProviders } from "../pulumi/unreachableHosts.ts";
 import { readLastApplied } from "../reconcile/appliedCluster.ts";
 import { describePrimaries } from "../reconcile/currentState.ts";
@@ -71,8 +65,8 @@ async function previewChanges({ stack, format, diff, rest }: PreviewOptions): Pr
   const spec = await loadSpecFromFile(projectDir, stack);
   const prepared = await prepare({ pulumi: true, docker: "install", stack });
   if (diff) return runPulumi(prepared, ["preview", "--diff", "--stack", stack, ...rest]);
-  const declared = { spec, plan: planCluster(spec) };
-  const { plan } = declared;
+  const plan = planCluster(spec);
+  const declared = { spec, plan };
   const state = await readStackState(prepared, stack);
   const { resources } = state;
   refuseRenamedStack(plan, resources);

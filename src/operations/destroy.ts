@@ -13,6 +13,7 @@ import { Patroni } from "../postgres/patroni.ts";
 import { stackStateFile } from "../pulumi/backend.ts";
 import { refuseOtherProject } from "../pulumi/ownership.ts";
 import type { Prepared } from "../pulumi/prepared.ts";
+import { forgetStack, recoverInterrupted, refuseUntrackedObjects } from "../pulumi/recover.ts";
 import { runPulumi } from "../pulumi/runPulumi.ts";
 import { refuseOtherEngine } from "../pulumi/sameEngine.ts";
 import { diagnoseSecretsFailure, dropLostSecrets, ensureStack } from "../pulumi/stack.ts";
@@ -111,7 +112,6 @@ async function refuseRunningImport(plan: ClusterPlan): Promise<void> {
 }
 
 async function forgetResources(prepared: Prepared, plan: ClusterPlan, engines: readonly Docker[]): Promise<number> {
-  const { forgetStack } = await import("../pulumi/recover.ts");
   const { stack } = plan;
   await refuseAttachedContainers(stack, engines);
   const removed = await forgetStack(prepared, stack, engines, [
@@ -138,7 +138,6 @@ async function destroyResources(
 ): Promise<number> {
   const { stack } = plan;
   const { backend } = prepared;
-  const { recoverInterrupted, refuseUntrackedObjects } = await import("../pulumi/recover.ts");
   if (backend.folder !== undefined && stackStateFile(backend, stack) === undefined) {
     await refuseUntrackedObjects(prepared, stack, engines, new Set());
     process.stdout.write(`Stack ${stack} has never been created in ${backend.url}.\n`);

@@ -46,7 +46,7 @@ export async function rotate(options: RotateOptions): Promise<number> {
   process.stderr.write(
     `${stackConfigPath(stack)}: ${entries.join(", ") || "already declares this rotation; resuming"}\n`,
   );
-  const code = await up({ stack, yes: true, rest: [] });
+  const code = await up({ stack, yes: true });
   if (code === 0) process.stderr.write(clientInstructions(options));
   else if (options.passwords)
     process.stderr.write(`The new passwords may already be in effect. ${outputsNeedVerification}\n`);

@@ -10,7 +10,7 @@ import { loadSpecFromFile } from "../plan/stackFile/fromFile.ts";
 import { Patroni } from "../postgres/patroni.ts";
 import type { Prepared } from "../pulumi/prepared.ts";
 import { renewPool } from "../pulumi/programVariables.ts";
-import { readStackState } from "../pulumi/state.ts";
+import { readStackState, resourceNameOf } from "../pulumi/state.ts";
 import { hasStackFile, loadProgramSpec } from "../reconcile/loadPlan.ts";
 import { findLossesOnPrimaries } from "../reconcile/losses.ts";
 import { askForArgument } from "../reconcile/programSpec.ts";
@@ -84,7 +84,7 @@ async function targetArgs(prepared: Prepared, plan: ClusterPlan, nodes: readonly
   const common = hosts.flatMap((host) => [nameOnHost("image", host), nameOnHost("files", host)]);
   const names = [...common, ...nodes.flatMap((node) => [node, `${node}-joined`])];
   const { resources } = await readStackState(prepared, stack);
-  const recorded = resources.flatMap(({ urn }) => (names.includes(urn.split("::").at(-1)!) ? [urn] : []));
+  const recorded = resources.map(({ urn }) => urn).filter((urn) => names.includes(resourceNameOf(urn)));
   // Other resources depend on the Engine record, which the state of an earlier release may lack.
   const engine = `urn:pulumi:${stack}::postgres-cluster::postgres-cluster:index:PostgresCluster$command:local:Command::engine`;
   return [...(isMultiHost(plan) ? [] : [engine]), ...recorded].flatMap((urn) => ["--target", urn]);

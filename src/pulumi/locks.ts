@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { projectName } from "../model/clusterSpec.ts";
 import { commandLine, shellQuote } from "../util/commandLine.ts";
 import { readJsonFile } from "../util/jsonFile.ts";
-import type { Progress } from "../util/progress.ts";
+import { say } from "../util/progress.ts";
 import { ifFileExists } from "../util/project.ts";
 import { UserError } from "../util/userError.ts";
 import type { Backend } from "./backend.ts";
@@ -29,7 +29,7 @@ export interface PulumiProcess {
 }
 
 /** Releases the locks of runs that were killed. Throws a UserError while another run may be changing the stack. */
-export async function releaseStaleLocks(prepared: Prepared, stack: string, progress: Progress): Promise<void> {
+export async function releaseStaleLocks(prepared: Prepared, stack: string): Promise<void> {
   const { folder } = prepared.backend;
   const locks = readStackLocks(prepared.backend, stack);
   const running = locks.length === 0 ? [] : listPulumiProcesses();
@@ -38,7 +38,7 @@ export async function releaseStaleLocks(prepared: Prepared, stack: string, progr
   if (folder !== undefined) removeEmptySidecars(folder);
   if (locks.length === 0) return;
   const pids = locks.map(({ pid }) => pid).join(", ");
-  progress.note(`An earlier run on stack ${stack} was killed (process ${pids}): releasing its lock.`);
+  say(`An earlier run on stack ${stack} was killed (process ${pids}): releasing its lock.`);
   await capturePulumi(prepared, ["cancel", "--yes", "--stack", stack]);
 }
 

@@ -5,6 +5,7 @@ import type { Prepared } from "./prepared.ts";
 import type { ProgramVariables } from "./programVariables.ts";
 import { capturePulumi } from "./runPulumi.ts";
 import { diagnoseSecretsFailure } from "./stack.ts";
+import { resourceNameOf } from "./state.ts";
 
 /** A step as `pulumi preview --json` lists it. */
 export interface PreviewStep {
@@ -51,10 +52,6 @@ export function parsePreviewErrors(stdout: string): readonly string[] {
   return [...new Set(errors.map(({ message }) => stripVTControlCharacters(message).trim()))];
 }
 
-export const isContainer = ({ urn }: PreviewStep): boolean => urn.includes("docker:index/container:Container::");
-
-export const resourceNameOf = (urn: string): string => urn.split("::").at(-1)!;
-
 /** The distinct top-level properties that a step changes. For a hook, the names of the environment variables. */
 export const changedPropertiesOf = ({ detailedDiff }: PreviewStep): readonly string[] => {
   const names = Object.keys(detailedDiff ?? {}).map((path) => path.replace(/^environment\./, "").replace(/[.[].*/, ""));
@@ -62,6 +59,8 @@ export const changedPropertiesOf = ({ detailedDiff }: PreviewStep): readonly str
 };
 
 export function replacedContainers(steps: readonly PreviewStep[]): Readonly<Record<string, readonly string[]>> {
-  const replaced = steps.filter((step) => step.op === "replace" && isContainer(step));
+  const replaced = steps.filter(
+    ({ op, urn }) => op === "replace" && urn.includes("docker:index/container:Container::"),
+  );
   return Object.fromEntries(replaced.map((step) => [resourceNameOf(step.urn), changedPropertiesOf(step)]));
 }

@@ -1,7 +1,7 @@
 import type Docker from "dockerode";
 import { stackConfigPath } from "../model/clusterSpec.ts";
 import { labels } from "../model/labels.ts";
-import { createProgress, type Progress } from "../util/progress.ts";
+import { createProgress, say } from "../util/progress.ts";
 import { runCommand } from "../util/subprocess.ts";
 import { UserError } from "../util/userError.ts";
 import { stackStateFile } from "./backend.ts";
@@ -10,7 +10,7 @@ import type { Prepared } from "./prepared.ts";
 import { capturePulumi } from "./runPulumi.ts";
 import { readEngineIdentity, recordedEngine } from "./sameEngine.ts";
 import { lostStateAdvice } from "./stack.ts";
-import { parseStackState, readStackState, type StackState } from "./state.ts";
+import { parseStackState, readStackState, resourceNameOf, type StackState } from "./state.ts";
 
 /**
  * Cleans up after an interrupted run, so that the next one can continue: removes its stack lock and pending operations.
@@ -24,15 +24,12 @@ export async function recoverInterrupted(
   engines: readonly Docker[],
   keep: readonly string[] = [],
 ): Promise<readonly string[]> {
-  const progress = createProgress();
-  await releaseStaleLocks(prepared, stack, progress);
+  await releaseStaleLocks(prepared, stack);
   const state = await readStackState(prepared, stack);
   const { resources, pending } = state;
   if (pending.length > 0) {
-    const operations = pending.map(({ type, resource }) => `${type} ${resource.urn.split("::").at(-1)}`);
-    progress.note(
-      `The previous run was interrupted while ${operations.join(", ")}: checking what exists, then continuing.`,
-    );
+    const operations = pending.map(({ type, resource }) => `${type} ${resourceNameOf(resource.urn)}`);
+    say(`The previous run was interrupted while ${operations.join(", ")}: checking what exists, then continuing.`);
   }
   const known = await removeUntrackedObjects(stack, engines, state, keep);
   await refuseUntrackedObjects(prepared, stack, engines, known);
@@ -182,13 +179,12 @@ export async function forgetStack(
   stack: string,
   engines: readonly Docker[],
   disposableVolumes: readonly string[],
-  progress: Progress = createProgress(),
 ): Promise<readonly string[]> {
-  await releaseStaleLocks(prepared, stack, progress);
+  await releaseStaleLocks(prepared, stack);
   const { containers, networks } = await listStackObjects(stack, engines);
   const names = containers.map(({ name }) => name).sort();
   if (names.length > 0) {
-    await progress.step(`Stopping and removing ${names.join(", ")}`, () =>
+    await createProgress().step(`Stopping and removing ${names.join(", ")}`, () =>
       Promise.all(containers.map(({ remove }) => remove())),
     );
   }

@@ -1,7 +1,7 @@
 import type { ClusterPlan } from "../model/clusterPlan.ts";
 import { commandLine, commandName } from "../util/commandLine.ts";
 import { UserError } from "../util/userError.ts";
-import type { RecordedResource } from "./state.ts";
+import { type RecordedResource, resourceNameOf } from "./state.ts";
 
 /**
  * Throws a UserError after `pulumi stack rename`, which would recreate everything under the new name and leave the data
@@ -14,8 +14,7 @@ export function refuseRenamedStack(
   { own = stack, prefix = "" } = {},
 ): void {
   const networks = resources.filter(({ type }) => type === "docker:index/network:Network");
-  const recordedNetwork = networks.find(({ urn }) => urn.split("::").at(-1)!.startsWith(`${prefix}network`))?.inputs
-    ?.name;
+  const recordedNetwork = networks.find(({ urn }) => resourceNameOf(urn).startsWith(`${prefix}network`))?.inputs?.name;
   if (recordedNetwork === undefined || recordedNetwork === network) return;
   const previousStack = recordedNetwork.slice(0, recordedNetwork.length - (stack.length - own.length));
   throw new UserError(

@@ -1,4 +1,4 @@
-import { hasStatusCode } from "../docker/container.ts";
+import { ignoreNotFound } from "../docker/container.ts";
 import { type DockerHost, EngineUnreachable } from "../docker/dockerHost.ts";
 import { engineAt } from "../docker/engine.ts";
 import { commandLine } from "../util/commandLine.ts";
@@ -34,10 +34,7 @@ export async function refuseOtherEngine(
 ): Promise<void> {
   const recorded = recordedEngine(resources, name);
   if (recorded === undefined) return;
-  const current = await readEngineIdentity().catch((error) => {
-    if (error instanceof EngineUnreachable) return recorded;
-    throw error;
-  });
+  const current = await readEngineIdentity().catch(() => recorded);
   if (recorded === current || (await engineHasAnyResource(resources))) return;
   throw new EngineUnreachable(describeOtherEngine(stack, recorded, current, dockerHost));
 }
@@ -57,23 +54,13 @@ export async function engineHasAnyResource(
         "docker:index/container:Container": () => docker.getContainer(id).inspect(),
         "docker:index/network:Network": () => docker.getNetwork(id).inspect(),
       }[type];
-      return inspect === undefined ? false : exists(inspect());
+      return (await inspect?.().catch(ignoreNotFound)) !== undefined;
     }),
   );
   return results.includes(true);
 }
 
-async function exists(request: Promise<unknown>): Promise<boolean> {
-  try {
-    await request;
-    return true;
-  } catch (error) {
-    if (hasStatusCode(error, 404)) return false;
-    throw error;
-  }
-}
-
-export function describeOtherEngine(
+function describeOtherEngine(
   stack: string,
   recorded: string,
   current: string,

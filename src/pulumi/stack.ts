@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { isMap, parseDocument } from "yaml";
-import { projectName } from "../model/clusterSpec.ts";
+import { projectName, stackConfigPath } from "../model/clusterSpec.ts";
 import { commandLine, isInstalled } from "../util/commandLine.ts";
 import type { Progress } from "../util/progress.ts";
 import { ifFileExists } from "../util/project.ts";
@@ -28,7 +28,7 @@ export interface StackConfig {
 
 /** If the stack has no file, throws a UserError that lists the existing stacks. */
 export function readStackConfig(project: string, stack: string): StackConfig {
-  const file = join(project, "configs", `Pulumi.${stack}.yaml`);
+  const file = join(project, stackConfigPath(stack));
   const text = ifFileExists(() => readFileSync(file, "utf8"));
   if (text === undefined) {
     const programHint = isInstalled

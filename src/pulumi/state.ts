@@ -35,6 +35,8 @@ export interface RecordedResource {
   };
 }
 
+export const resourceNameOf = (urn: string): string => urn.split("::").at(-1)!;
+
 /** An operation that Pulumi started but never saw finish, because its process was killed. */
 export interface PendingOperation {
   readonly type: "creating" | "updating" | "deleting" | "reading" | "importing";

@@ -7,7 +7,7 @@ import { createProgress } from "../util/progress.ts";
 import { Refusal } from "../util/userError.ts";
 import type { Prepared } from "./prepared.ts";
 import { capturePulumi } from "./runPulumi.ts";
-import type { RecordedResource } from "./state.ts";
+import { type RecordedResource, resourceNameOf } from "./state.ts";
 
 /** An unreachable Docker host in Pulumi's state: its provider (`urn`) and the resources on it (`urns`). */
 interface UnreachableHost {
@@ -25,7 +25,7 @@ export async function findUnreachableProviders(
     .map(async ({ urn, inputs }) => {
       if ((await findPingError(engineAt(inputs!.host))) === undefined) return [];
       const urns = resources.flatMap((each) => (each.provider?.startsWith(`${urn}::`) ? each.urn : []));
-      return [{ provider: urn.split("::").at(-1)!, urn, urns }];
+      return [{ provider: resourceNameOf(urn), urn, urns }];
     });
   return (await Promise.all(perProvider)).flat();
 }

@@ -14,12 +14,12 @@ export interface Consent {
   readonly allowDataLoss?: boolean;
 }
 
-/** Asks before the cluster of an earlier release is stopped. After "confirmed", Pulumi need not ask again. */
-export async function confirmTakeOver(consent: Consent, plan: ClusterPlan) {
-  if (!(await confirmLosses(consent, "up", await takeOverLosses(plan)))) return "declined";
-  if (consent.yes || !isInteractive()) return "notAsked";
+/** Asks before the cluster of an earlier release is stopped. Returns false if the user declines. */
+export async function confirmTakeOver(consent: Consent, plan: ClusterPlan): Promise<boolean> {
+  if (!(await confirmLosses(consent, "up", await takeOverLosses(plan)))) return false;
+  if (consent.yes || !isInteractive()) return true;
   process.stderr.write(takeOverNote(consent.stack));
-  return (await askToContinue()) ? "confirmed" : "declined";
+  return askToContinue();
 }
 
 /** Asks whether to accept the losses, unless `allowDataLoss` is set. Without a terminal, or with `yes`, throws a UserError instead. */

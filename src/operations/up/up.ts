@@ -26,7 +26,7 @@ import { recoverInterrupted, removeUntrackedObjects } from "../../pulumi/recover
 import { refuseRenamedStack } from "../../pulumi/renamedStack.ts";
 import { runPulumi } from "../../pulumi/runPulumi.ts";
 import { diagnoseSecretsFailure } from "../../pulumi/stack.ts";
-import { changesHostsKey, type RecordedResource, readStackState } from "../../pulumi/state.ts";
+import { changesHostsKey, type RecordedResource, readStackState, resourceNameOf } from "../../pulumi/state.ts";
 import {
   excludeHostArgs,
   findUnreachableProviders,
@@ -126,9 +126,8 @@ async function prepareRun({ rest = [], recreateLost, replacePool, ...consent }: 
 
 /** Migrates a cluster whose state has format 0. Returns false if the user declines. */
 async function takeOverOldCluster(run: Run): Promise<boolean> {
-  const answer = await confirmTakeOver(run.consent, run.plan);
-  if (answer === "declined") return false;
-  run.confirmed ||= answer === "confirmed";
+  if (!(await confirmTakeOver(run.consent, run.plan))) return false;
+  run.confirmed = true;
   await takeOver(run.prepared, run.plan, run.variables);
   run.resources = (await readStackState(run.prepared, run.stack)).resources;
   return true;
@@ -158,7 +157,7 @@ async function handleUnreachableHosts({ prepared, stack, plan, resources }: Run)
  */
 async function restartAndCheckUnchanged(run: Run): Promise<AppliedCluster | undefined> {
   const { prepared, stack, spec, plan, resources, recoveryArgs, extraArgs } = run;
-  const restarting = restartContainers(plan, new Set(resources.map(({ urn }) => urn.split("::").at(-1)!)), say);
+  const restarting = restartContainers(plan, new Set(resources.map(({ urn }) => resourceNameOf(urn))), say);
   const maySkipPulumi = recoveryArgs.length + extraArgs.length === 0 && isUnchanged(stack, hashInputs(spec, resources));
   // In parallel, because exporting the state takes Pulumi's CLI most of a second.
   const [allRunning, applied] = await Promise.all([
