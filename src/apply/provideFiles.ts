@@ -41,21 +41,21 @@ export async function provideFiles(): Promise<void> {
   const allContainers: readonly ContainerPlan[] = JSON.parse(requireEnv("CONTAINERS"));
   const allNodes = allContainers.filter(isNode);
   // With several hosts, each has its own hook.
-  const containers = allContainers.filter(({ host }) => host === process.env.HOST);
+  const containers = allContainers.filter(({ host }) => host === HOST);
   const nodes = containers.filter(isNode);
   const files = declaredFiles(allNodes);
-  const volumes = nodes.map(({ name, keeps: { volume } }) => [`/volumes/${name}`, `${volume}:ro`]);
-  for (const { folder } of containers) if (folder) await prepareBindMount(folder, stack, requireEnv("IMAGE"));
+  const image = requireEnv("IMAGE");
+  for (const { folder } of containers) if (folder) await prepareBindMount(folder, stack, image);
   const { folder, keeps } = containers.find(({ role }) => role === "backup") ?? {};
   const repository = keeps ? process.env[environmentName("backup/pgbackrest.conf")] : undefined;
   await using job = await JobContainer.start({
     stack,
     purpose: "files",
-    image: requireEnv("IMAGE"),
+    image,
     volumes: {
       [paths.config]: `${stack}-config`,
       ...(repository && (folder ? { [folder.path]: `${folder.host}:ro` } : { [keeps!.path]: `${keeps!.volume}:ro` })),
-      ...Object.fromEntries(volumes),
+      ...dataMounts(nodes),
     },
     ...(repository?.includes("repo1-s3") && { network: "bridge" }),
   });
@@ -64,8 +64,7 @@ export async function provideFiles(): Promise<void> {
   const { present, changed, unread } = await compareFiles(job, texts);
   if (changed.some(({ path }) => path.startsWith("tls/"))) await refuseRejectedCertificate(job, stack);
   const certificate = changed.find(({ path }) => path === installerConfig);
-  if (certificate)
-    await refuseUnusableCertificate(JSON.parse(certificate.text), { stack, image: requireEnv("IMAGE"), host: HOST });
+  if (certificate) await refuseUnusableCertificate(JSON.parse(certificate.text), { stack, image, host: HOST });
   const wanted = [...files.map(({ path }) => path), ...containers.flatMap(({ installs }) => installs?.file ?? [])];
   const removedNodes = await findRemovedNodes(stack, present, allNodes);
   // A removed node keeps its files: it runs until Pulumi deletes its container, at the end of `up`.
@@ -76,8 +75,8 @@ export async function provideFiles(): Promise<void> {
   await job.container.putFiles(paths.config, [...links, ...changed]);
   const running = await filterRunning(containers);
   if (running.length === 0) {
-    const hasData = nodes.length > 0 && (await hasUsableData(job, nodes, requireEnv("IMAGE")));
-    if (!hasData && !(await hasDataOnOtherHost(allNodes)))
+    const hasData = nodes.length > 0 && (await hasUsableData(job, nodes, image));
+    if (!hasData && !(await hasDataOnOtherHost(stack, image, allNodes)))
       await refuseEmptyDatabase(job, stack, repository !== undefined);
   } else await reloadContainers(running, unread);
   await recordLoadedFiles(job, texts);
@@ -86,13 +85,15 @@ export async function provideFiles(): Promise<void> {
 
 const isNode = (each: ContainerPlan): each is NodePlan => each.role === "node";
 
-async function hasDataOnOtherHost(nodes: readonly NodePlan[]): Promise<boolean> {
+const dataMounts = (nodes: readonly NodePlan[]): Record<string, string> =>
+  Object.fromEntries(nodes.map(({ name, keeps }) => [`/volumes/${name}`, `${keeps.volume}:ro`]));
+
+async function hasDataOnOtherHost(stack: string, image: string, nodes: readonly NodePlan[]): Promise<boolean> {
   const hosts: readonly HostSpec[] = JSON.parse(requireEnv("HOSTS"));
   const hasData = hosts.map(async ({ name, docker }) => {
     const hostNodes = nodes.filter(({ host }) => host === name);
     if (name === process.env.HOST || hostNodes.length === 0) return false;
-    const volumes = Object.fromEntries(hostNodes.map(({ name, keeps }) => [`/volumes/${name}`, `${keeps.volume}:ro`]));
-    const options = { stack: requireEnv("STACK"), purpose: "survey", image: requireEnv("IMAGE"), volumes };
+    const options = { stack, purpose: "survey", image, volumes: dataMounts(hostNodes) };
     await using job = await JobContainer.start(options, engineAt(docker));
     return (await findNewestNodes(job, hostNodes)).size > 0;
   });

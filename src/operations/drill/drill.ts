@@ -61,7 +61,7 @@ const recoveryTimeoutMs = 120_000;
 export async function runDrill(
   plan: ClusterPlan,
   connectionString: string,
-  { scenario, clients, rate, pooled, writersConnectionString }: DrillOptions,
+  { scenario, ...load }: DrillOptions,
   onEvent: (event: DrillEvent) => void,
   interrupted: AbortSignal,
 ): Promise<DrillResult> {
@@ -70,20 +70,13 @@ export async function runDrill(
   const patroni = new Patroni(plan, clientScope(plan));
   const primary = await awaitHealthyCluster(patroni, 30_000, interrupted);
   const startedAt = new Date().toISOString();
-  await using witness = await Witness.start({
-    connectionString,
-    clients,
-    rate,
-    pooled,
-    writersConnectionString,
-    nodeAt: (address) => nodeAt(plan, address),
-  });
+  await using witness = await Witness.start({ ...load, connectionString, nodeAt: (address) => nodeAt(plan, address) });
   const events: DrillEvent[] = [];
   const say = (what: string) => {
     events.push({ at: witness.now(), what });
     onEvent(events.at(-1)!);
   };
-  say(`${pluralize(clients, "client")} writing, ${primary} is the primary`);
+  say(`${pluralize(load.clients, "client")} writing, ${primary} is the primary`);
   await delay(warmUpMs, undefined, { signal: interrupted });
   {
     await using undoStack = new AsyncDisposableStack();

@@ -90,8 +90,7 @@ async function inject(drill: Drill, names: readonly string[], fault: Fault): Pro
   };
 }
 
-const sleepSeconds = (count: number, { interrupted }: Drill) =>
-  delay(count * 1000, undefined, { signal: interrupted }).then(() => {});
+const sleepSeconds = (count: number, { interrupted }: Drill) => delay(count * 1000, undefined, { signal: interrupted });
 
 /** The leader key's lease of 20 s, plus time for the election and the promotion. */
 const failoverTimeoutMs = 45_000;
@@ -112,6 +111,13 @@ const failoverScenario =
     if (writesResumed) await sleepSeconds(3, drill);
     await undo();
   };
+
+/** Kills containers, and starts them again after `seconds`. */
+async function killFor(drill: Drill, names: readonly string[], seconds: number): Promise<void> {
+  const undo = await inject(drill, names, killed);
+  await sleepSeconds(seconds, drill);
+  await undo();
+}
 
 function containersOnPrimaryHost({ plan, primary }: Drill): string[] {
   const { host } = containerPlanOf(plan, primary);
@@ -188,13 +194,8 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
   site: switchSitesAndBack,
   upgrade: upgradeAndRollBack,
   arbiter: async (drill) => {
-    const undo = await inject(
-      drill,
-      containersWithRole(drill.plan, "arbiter").map(({ name }) => name),
-      killed,
-    );
-    await sleepSeconds(25, drill);
-    await undo();
+    const arbiters = containersWithRole(drill.plan, "arbiter").map(({ name }) => name);
+    await killFor(drill, arbiters, 25);
   },
   proxy: async ({ plan, container, say, undo }) => {
     const proxies = containersWithRole(plan, "proxy").map(({ name }) => container(name));
@@ -225,11 +226,7 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
     await sleepSeconds(10, drill);
     drill.say("the idle clients disconnect");
   },
-  "replica-loss": async (drill) => {
-    const undo = await inject(drill, drill.standbys.slice(0, 1), killed);
-    await sleepSeconds(5, drill);
-    await undo();
-  },
+  "replica-loss": (drill) => killFor(drill, drill.standbys.slice(0, 1), 5),
   "kill-lagging": async (drill) => {
     const reconnect = await inject(drill, drill.standbys, disconnected);
     // Keep this short: standbys that lag by more than maximum_lag_on_failover (1 MB) would wait for the old primary.

@@ -84,7 +84,7 @@ const tablePrefix = "postgres_cluster_witness_";
  */
 export class Witness implements AsyncDisposable {
   private readonly options: WitnessOptions;
-  private readonly table: string;
+  private readonly table = newTableName(Date.now());
   private readonly startedAt = performance.now();
   private readonly attempts: Attempt[] = [];
   readonly errors: Record<string, number> = {};
@@ -95,7 +95,6 @@ export class Witness implements AsyncDisposable {
 
   private constructor(options: WitnessOptions) {
     this.options = options;
-    this.table = newTableName(Date.now());
   }
 
   /** Returns once rows are acknowledged. */

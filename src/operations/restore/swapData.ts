@@ -26,28 +26,25 @@ export type Primaries = Awaited<ReturnType<typeof readPrimaries>>;
 /** Chooses the node of each scope that receives the restored data and keeps its old data aside. The other nodes clone that node. */
 export async function chooseSeedNodes(plan: ClusterPlan, image: string, primaries: Primaries): Promise<string[]> {
   if (primaries.every((leader) => leader !== undefined)) return primaries.map(({ name }) => name);
-  const surveys = await onEachHost(plan, "survey", image, ({ job }) => surveyVolumes(job));
+  const surveys = await onEachHost(plan, "survey", image, (job) => surveyVolumes(job));
   const newest = pickNewestNodes(Object.assign({}, ...surveys), plan.nodes);
   return plan.scopes.map(({ name, nodes }, index) => primaries[index]?.name ?? newest.get(name) ?? nodes[0]!);
 }
 
 /** Removes restored data that was never swapped in. */
 export async function discardRestored(plan: ClusterPlan, image: string): Promise<void> {
-  await onEachHost(plan, "discard", image, ({ job }) => job.run([...swapProgram, "discard"]));
+  await onEachHost(plan, "discard", image, (job) => job.run([...swapProgram, "discard"]));
 }
 
-interface HostJob {
-  /** Mounts the existing volumes of one host: the nodes' below /volumes, and the arbiter's at its usual path. */
-  readonly job: JobContainer;
-  readonly nodes: readonly NodePlan[];
-}
-
-/** Runs `work` in a job on each host that has volumes of the cluster. Missing volumes are not mounted, or Docker would create them. */
+/**
+ * Runs `work` in a job on each host that has volumes of the cluster. The job mounts that host's existing volumes: the nodes' below
+ * /volumes, and the arbiter's at its usual path. Missing volumes are not mounted, or Docker would create them.
+ */
 async function onEachHost<T>(
   plan: ClusterPlan,
   purpose: string,
   image: string,
-  work: (hostJob: HostJob) => Promise<T>,
+  work: (job: JobContainer, nodes: readonly NodePlan[]) => Promise<T>,
 ): Promise<readonly T[]> {
   const results = plan.hosts.map(async (host) => {
     const engine = engineOf(plan, host.name);
@@ -65,7 +62,7 @@ async function onEachHost<T>(
     if (mounts.length === 0) return [];
     const jobOptions = { stack: plan.stack, purpose, image, volumes: Object.fromEntries(mounts) };
     await using job = await JobContainer.start(jobOptions, engine);
-    return [await work({ job, nodes })];
+    return [await work(job, nodes)];
   });
   return (await Promise.all(results)).flat();
 }
@@ -85,7 +82,7 @@ export async function swapData(plan: ClusterPlan, image: string, seedNodes: read
   await stopAll(plan.nodes.filter(isSeed));
   await stopAll(plan.containers.filter(({ role }) => role === "arbiter" || role === "backup"));
   const asideName = `before-${new Date().toISOString().slice(0, 19).replaceAll(":", "-")}`;
-  const kept = await onEachHost(plan, "exchange", image, async ({ job, nodes }) => {
+  const kept = await onEachHost(plan, "exchange", image, async (job, nodes) => {
     // etcd must not remember anything about the old data.
     await job.run(["sh", "-ec", `rm -rf ${paths.etcd}/*`]);
     // The other nodes re-clone the restored one. On a new machine they have no volume yet.
