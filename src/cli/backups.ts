@@ -38,7 +38,7 @@ export async function backup({ stack, full, onlyProve }: BackupOptions): Promise
 /** Lists the backups. Exit code 1 if the last attempt failed. */
 export async function backups({ stack, json }: { readonly stack: string; readonly json?: boolean }): Promise<number> {
   const scopes = await readBackups(await loadPlanWithBackups(stack));
-  process.stdout.write(json ? `${JSON.stringify(scopes, null, 2)}\n` : scopes.map((each) => render(each)).join("\n"));
+  process.stdout.write(json ? `${JSON.stringify(scopes, null, 2)}\n` : scopes.map(render).join("\n"));
   return scopes.some(({ fault }) => fault) ? 1 : 0;
 }
 
@@ -49,7 +49,8 @@ async function loadPlanWithBackups(stack: string): Promise<ClusterPlan> {
   return plan;
 }
 
-function render(info: ScopeBackups, now = Date.now()): string {
+function render(info: ScopeBackups): string {
+  const now = Date.now();
   const { scope, doing, fault, backups, damage } = info;
   const describeRestoreTest = ({ proof }: Backup) =>
     proof ? `${formatAgo(now, new Date(proof.at).toISOString())}, in ${proof.seconds} s` : "not yet";
@@ -61,17 +62,15 @@ function render(info: ScopeBackups, now = Date.now()): string {
     formatBytes(each.storedBytes),
     describeRestoreTest(each),
   ]);
-  return [
+  const lines = [
     `${scope}:`,
-    ...(rows.length > 0
-      ? [textTable(["backup", "kind", "restorable from", "database", "stored", "restore test"], rows)]
-      : []),
+    rows.length > 0 && textTable(["backup", "kind", "restorable from", "database", "stored", "restore test"], rows),
     describeRecoveryWindow(info, now),
     ...damage.map((each) => `Damaged: ${each}`),
-    ...(doing ? [`Now: ${doing}`] : []),
-    ...(fault ? [`The last attempt failed: ${fault}`] : []),
-    "",
-  ].join("\n");
+    doing && `Now: ${doing}`,
+    fault && `The last attempt failed: ${fault}`,
+  ];
+  return `${lines.filter(Boolean).join("\n")}\n`;
 }
 
 /** Describes the recovery window in a sentence. */

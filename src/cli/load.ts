@@ -32,16 +32,11 @@ export async function load({ stack, read, json, ...options }: LoadCommandOptions
 function render({ done, refused, indeterminate, seconds, perSecond, latency, errors, run }: LoadResult, read: boolean) {
   const lines = [
     `${formatCount(done)} rows ${read ? "read" : "acknowledged"} in ${seconds.toFixed(1)} s: ${formatCount(perSecond)} a second`,
-    ...(latency
-      ? [
-          `latency p50 ${formatElapsed(latency.p50)}, p95 ${formatElapsed(latency.p95)}, p99 ${formatElapsed(latency.p99)}`,
-        ]
-      : []),
-    ...(refused + indeterminate > 0
-      ? [`${formatCount(refused)} refused, ${formatCount(indeterminate)} without an answer`]
-      : []),
+    latency &&
+      `latency p50 ${formatElapsed(latency.p50)}, p95 ${formatElapsed(latency.p95)}, p99 ${formatElapsed(latency.p99)}`,
+    refused + indeterminate > 0 && `${formatCount(refused)} refused, ${formatCount(indeterminate)} without an answer`,
     ...Object.entries(errors).map(([message, times]) => `${formatCount(times)} × ${message}`),
-    ...(read ? [] : [`The rows are kept: select count(*) from ${loadTable} where run = '${run}'`]),
+    !read && `The rows are kept: select count(*) from ${loadTable} where run = '${run}'`,
   ];
-  return lines.join("\n");
+  return lines.filter(Boolean).join("\n");
 }

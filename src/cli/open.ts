@@ -16,12 +16,12 @@ import { chooseNode } from "./chooseNode.ts";
 
 export interface OpenOptions {
   readonly stack: string;
-  /** 0 chooses a free port. */
-  readonly port: number;
+  /** By default a free one. */
+  readonly port?: number;
 }
 
 /** Serves a page with the cluster's status and the last hour's metrics on 127.0.0.1, until Ctrl-C. Changes nothing. */
-export async function open({ stack, port }: OpenOptions): Promise<number> {
+export async function open({ stack, port = 0 }: OpenOptions): Promise<number> {
   await prepare({ docker: "answers", cluster: stack });
   await loadRunningPlan(stack);
   return interruptibly(async (interrupted) => {

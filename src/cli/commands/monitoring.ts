@@ -82,10 +82,7 @@ export function addMonitoringCommands({ stackVerb, done, onCluster }: Cli): void
     "0 ended by Ctrl-C; 1 an error.",
   )
     .option("-p, --port <port>", "the port on 127.0.0.1 (default: a free one)", parsePort)
-    .action(async ({ stack, port }) => {
-      const { open } = await import("../open.ts");
-      done(await open({ stack: await requireCluster(stack), port: port ?? 0 }));
-    });
+    .action(onCluster(async () => (await import("../open.ts")).open));
   stackVerb("verify", "Verify that replication works, as `up` does at its end.", "0 verified; 1 not verified.")
     .addOption(jsonOption)
     .action(onCluster(async () => (await import("../verify.ts")).verify));
