@@ -1,3 +1,4 @@
+import { setTimeout as delay } from "node:timers/promises";
 import { reconcileCpuLimit } from "../cluster/nodes/cpuLimit.ts";
 import type { Repair } from "../cluster/runtimeFeature.ts";
 import { containerOf, findRenamedContainer } from "../docker/clusterContainers.ts";
@@ -53,45 +54,39 @@ export function gather(plan: ClusterPlan, connections: Connections, options: Gat
         readSessions(containerOf(plan, name)).catch((error) => ({ text: noAnswer(error).noAnswer })),
       );
     }),
-    drift: servers.then((states) => findDrift(plan, states, connections, secrets)),
+    drift: byName(plan.scopes, async (_, scope) => findDrift(plan, scope, await servers, connections, secrets)),
     metrics: load ? readMetrics(plan) : undefined,
     packages,
     backups: [], // replaced by what the backups feature observes
   });
   const ofFeatures = Promise.all(runtimeFeatures.map((each) => each.observe?.(plan, servers)));
-  const evidence = Promise.all([common, ofFeatures]).then(([base, parts]) => {
-    const all: Evidence = { ...base, at: Date.now() };
-    for (const part of parts) Object.assign(all, part);
-    return all;
-  });
+  const evidence = Promise.all([common, ofFeatures]).then(
+    ([base, parts]): Evidence => Object.assign({ ...base, at: Date.now() }, ...parts),
+  );
   return { servers, evidence };
 }
 
-/** Finds what `up` would repair on each primary, by a dry run of the same code. */
+/** Finds what `up` would repair on a scope's primary, by a dry run of the same code. */
 async function findDrift(
   plan: ClusterPlan,
+  scope: ScopePlan,
   servers: Evidence["servers"],
   connections: Connections,
   secrets: GatherOptions["secrets"],
-): Promise<Evidence["drift"]> {
-  const entries = plan.scopes.map(async (scope) => {
-    const [primary] = writableNodes({ servers }, scope);
-    if (primary === undefined) return [];
-    const drift: (string | Finding)[] = [];
-    const record: Repair = async (description, _work, fault) => void drift.push(fault ?? description);
-    const dryRun = Promise.all([
-      reconcilePrimary(plan, scope, containerOf(plan, primary), connections, secrets, record),
-      ...plan.nodes
-        .filter((node) => node.scope === scope.name)
-        .map((node) => reconcileCpuLimit(containerOf(plan, node.name), node, record).catch(ignoreUnreachableHost)),
-    ]);
-    // The server may be frozen, or a catalogue locked.
-    const timeout = new Promise<NoAnswer>((resolve) =>
-      setTimeout(resolve, 10_000, { noAnswer: "timed out after 10 s" }).unref(),
-    );
-    return [[scope.name, await Promise.race([dryRun.then(() => drift, noAnswer), timeout])] as const];
-  });
-  return Object.fromEntries((await Promise.all(entries)).flat());
+): Promise<readonly (string | Finding)[] | NoAnswer> {
+  const [primary] = writableNodes({ servers }, scope);
+  if (primary === undefined) return [];
+  const drift: (string | Finding)[] = [];
+  const record: Repair = async (description, _work, fault) => void drift.push(fault ?? description);
+  const dryRun = Promise.all([
+    reconcilePrimary(plan, scope, containerOf(plan, primary), connections, secrets, record),
+    ...plan.nodes
+      .filter((node) => node.scope === scope.name)
+      .map((node) => reconcileCpuLimit(containerOf(plan, node.name), node, record).catch(ignoreUnreachableHost)),
+  ]);
+  // The server may be frozen, or a catalogue locked.
+  const timeout = delay(10_000, { noAnswer: "timed out after 10 s" }, { ref: false });
+  return Promise.race([dryRun.then(() => drift, noAnswer), timeout]);
 }
 
 /** Whether the server has no connection left for clients. */
@@ -112,7 +107,7 @@ async function withLoggedErrors(container: Container, state: Server | NoAnswer):
 }
 
 /** Runs `read` for all items concurrently. */
-async function byName<Item extends { readonly name: string }, T>(
+export async function byName<Item extends { readonly name: string }, T>(
   items: readonly Item[],
   read: (name: string, item: Item) => Promise<T>,
 ): Promise<Record<string, T>> {

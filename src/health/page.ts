@@ -1,5 +1,5 @@
 import type { Finding } from "../model/finding.ts";
-import { formatAgo, formatBytes } from "../util/units.ts";
+import { formatBytes, formatSpan } from "../util/units.ts";
 import { runbookPath } from "./runbook.ts";
 import type { MemberStatus, Status } from "./status.ts";
 import type { TopSection } from "./top/sections.ts";
@@ -91,7 +91,7 @@ function memberCard(
     timeline === null ? "" : `timeline ${timeline}`,
     syncState ?? "",
     lagBytes ? `${formatBytes(lagBytes)}, ${(lagSeconds ?? 0).toFixed(1)} s behind` : "",
-    since === null ? "" : `for ${formatAgo(now, since).replace(" ago", "")}`,
+    since === null ? "" : `for ${formatSpan(now - Date.parse(since))}`,
   ].filter(Boolean);
   return `<div class="card"><b>${escapeHtml(name)}</b> ${role === name ? "" : escapeHtml(role ?? "?")}
 <div class="${isHealthy ? "healthy" : "down"}">${escapeHtml(state)}</div><small>${escapeHtml(details.join(" · "))}</small></div>`;

@@ -19,22 +19,19 @@ export async function reconcilePrimary(
   repair: Repair,
   recreateLost = false,
 ): Promise<void> {
-  if (isClientScope(plan, scope.name)) await removeStaleEtcdMembers(plan, repair);
-  const withClient: PrimaryContext["withClient"] = (work, database) => connections.use(container, work, database);
-  const passwords = secrets?.roles ?? {};
-  const lastApplied = () => findLastAppliedSpec(plan);
-  const primary = {
+  const primary: PrimaryContext = {
     plan,
     scope,
     container,
     servesClients: isClientScope(plan, scope.name),
-    withClient,
+    withClient: (work, database) => connections.use(container, work, database),
     connections,
-    passwords,
-    lastApplied,
+    passwords: secrets?.roles ?? {},
+    lastApplied: () => findLastAppliedSpec(plan),
     recreateLost,
   };
-  await withClient(async (client) => {
+  if (primary.servesClients) await removeStaleEtcdMembers(plan, repair);
+  await primary.withClient(async (client) => {
     await ensureRoles(client, plan.owner, secrets, repair);
     await ensureDatabase(client, primary, plan.database, repair);
     await ensureAccess(client, plan.database, repair);

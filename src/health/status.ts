@@ -168,10 +168,8 @@ function memberStatus(evidence: Evidence, name: string): MemberStatus {
   };
 }
 
-export function renderStatus(
-  { stack, mode, health, down, faults, members, backups }: Status,
-  now = Date.now(),
-): string {
+export function renderStatus({ stack, mode, health, down, faults, members, backups }: Status): string {
+  const now = Date.now();
   const hasHosts = members.some(({ host }) => host);
   const table = textTable(
     ["name", ...(hasHosts ? ["host"] : []), "role", "state", "timeline", "sync", "lag", "container", "since"],

@@ -1,7 +1,6 @@
 import type { ClusterPlan } from "../model/clusterPlan.ts";
-import type { Finding } from "../model/finding.ts";
 import type { Secrets } from "../model/secrets.ts";
-import type { Evidence, GatherOptions } from "../observe/evidence.ts";
+import type { GatherOptions } from "../observe/evidence.ts";
 import type { Probe, ProbeContext } from "../observe/probe.ts";
 import type { Connections } from "../postgres/connections.ts";
 import { clientProbe } from "./checks/clientProbe.ts";
@@ -36,7 +35,8 @@ export async function verify(
     const context: ProbeContext = { plan, secrets, connections, servers: gathering.servers };
     const probing = probes.map((probe) => probe.gather(context));
     const [evidence, ...results] = await Promise.all([gathering.evidence, ...probing]);
-    const findings = judge(evidence, results);
+    const probed = probes.flatMap((probe, index) => probe.judge(results[index], evidence));
+    const findings = [...examine(evidence), ...probed];
     const ok = findings.every((finding) => finding.ok);
     const milliseconds = Math.round(performance.now() - start);
     if (ok || (milliseconds > gracePeriodMs && attempt > 1)) {
@@ -50,10 +50,4 @@ export async function verify(
       };
     }
   }
-}
-
-/** Pure. `results`: what each of `probes` has gathered, in the same order. */
-function judge(evidence: Evidence, results: readonly unknown[]): Finding[] {
-  const probed = probes.flatMap((probe, index) => probe.judge(results[index], evidence));
-  return [...examine(evidence), ...probed];
 }

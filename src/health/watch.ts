@@ -1,10 +1,10 @@
 import type { ClusterPlan } from "../model/clusterPlan.ts";
-import type { NoAnswer } from "../observe/evidence.ts";
+import { type Evidence, type NoAnswer, serverOf } from "../observe/evidence.ts";
 import type { Server } from "../observe/server.ts";
 import type { Connections } from "../postgres/connections.ts";
 import { textTable } from "../util/textTable.ts";
 import { formatBytes } from "../util/units.ts";
-import { readNode } from "./gather.ts";
+import { byName, readNode } from "./gather.ts";
 import { formatLag } from "./report.ts";
 
 /** What `watch --json` prints each time. */
@@ -33,15 +33,13 @@ interface WatchedNode {
   readonly rowsReadPerSecond: number | null;
 }
 
-type Answers = ReadonlyMap<string, Server | NoAnswer>;
-
 /** Polls every node, over connections that stay open. */
 export class Watch {
   private readonly plan: ClusterPlan;
   private readonly connections: Connections;
   /** Queries in flight, so that a node never has more than one. */
   private readonly pending = new Map<string, Promise<Server | NoAnswer>>();
-  private previous: Answers = new Map();
+  private previous: Evidence["servers"] = {};
 
   constructor(plan: ClusterPlan, connections: Connections) {
     this.plan = plan;
@@ -50,10 +48,9 @@ export class Watch {
 
   /** A node that takes longer than `timeoutMs` is shown as not responding. */
   async poll(timeoutMs: number): Promise<View> {
-    const entries = this.plan.nodes.map(async ({ name }) => [name, await this.sample(name, timeoutMs)] as const);
-    const answers: Answers = new Map(await Promise.all(entries));
-    const view = buildView(this.plan, answers, this.previous, new Date());
-    this.previous = answers;
+    const servers = await byName(this.plan.nodes, (name) => this.sample(name, timeoutMs));
+    const view = buildView(this.plan, servers, this.previous);
+    this.previous = servers;
     return view;
   }
 
@@ -71,18 +68,14 @@ export class Watch {
 }
 
 /** Builds the view from two successive samples. */
-function buildView({ stack, nodes }: ClusterPlan, answers: Answers, previous: Answers, at: Date): View {
-  const serverIn = (samples: Answers, node: string) => {
-    const answer = samples.get(node);
-    return answer === undefined || "noAnswer" in answer ? undefined : answer;
-  };
-  const primaries = nodes.flatMap(({ name }) => serverIn(answers, name) ?? []).filter(({ standby }) => !standby);
+function buildView({ stack, nodes }: ClusterPlan, servers: Evidence["servers"], previous: Evidence["servers"]): View {
+  const primaries = nodes.flatMap(({ name }) => serverOf({ servers }, name) ?? []).filter(({ standby }) => !standby);
   return {
     stack,
-    at: at.toISOString(),
+    at: new Date().toISOString(),
     nodes: nodes.map(({ name }) => {
-      const answer = answers.get(name)!;
-      const [server, earlier] = [serverIn(answers, name), serverIn(previous, name)];
+      const answer = servers[name]!;
+      const [server, earlier] = [serverOf({ servers }, name), serverOf({ servers: previous }, name)];
       const rate = (counter: (server: Server) => number | null): number | null => {
         if (!server || earlier?.startedAt !== server.startedAt || earlier.standby !== server.standby) return null;
         const [from, to] = [counter(earlier), counter(server)];

@@ -55,32 +55,33 @@ function examineLeader(evidence: Evidence, scope: ScopePlan): Finding[] {
     const detail = `accepts writes, but ${leader ?? "no node"} holds the leader lock (risk of split brain)`;
     findings.push(fail("leader", detail, remedy, node));
   }
+  if (writable.length > 0)
+    return findings.length > 0 ? findings : [pass("leader", "is the only node that accepts writes", leader)];
   const exhausted = leader && describeExhaustedConnections(evidence, scope, leader);
-  if (writable.length === 0 && exhausted) {
+  if (exhausted) {
     const remedy = exhaustedConnectionsRemedy(evidence.exhaustedConnections![leader!]!);
     findings.push(fail("connections", exhausted, remedy, leader));
   } else if (isPrimaryUnknown && unreachableLeader(evidence, scope)) {
-    return [...findings, pass("leader", "is the primary, according to the other nodes", leader)];
+    findings.push(pass("leader", "is the primary, according to the other nodes", leader));
   } else if (isPrimaryUnknown && "noAnswer" in view) {
     const detail = `cannot determine whether any node accepts writes: no response from ${unresponsive.join(" and ")}`;
     findings.push(fail("leader", detail, unreachable.length > 0 ? "resolve the other failed checks first" : log));
-  } else if (writable.length === 0 && leader && !scope.nodes.includes(leader)) {
+  } else if (leader && !scope.nodes.includes(leader)) {
     const detail = `${leader} is the primary, but no longer in the stack file, so the proxy sends no client there`;
     findings.push(fail("leader", detail, upRepairs(plan)));
-  } else if (writable.length === 0 && leader && containers[leader]?.state === "running") {
+  } else if (leader && containers[leader]?.state === "running") {
     const server = serverOf(evidence, leader);
     const detail = server
       ? describePendingPromotion(server)
       : "holds the leader lock, but PostgreSQL is not responding there";
     const remedy = `${server ? "writes resume when replay has finished; if it does not advance, see the log: " : ""}${logsCommand(plan.stack, leader)}`;
     findings.push(fail("leader", detail, remedy, leader));
-  } else if (writable.length === 0) {
+  } else {
     const stopped = scope.nodes.filter((node) => containers[node]?.state !== "running");
     const waitOrFailOver = `Patroni is waiting for ${stopped.join(" or ")}, which may have commits that the other nodes lack: ${upRepairsText(plan)}. If that node is permanently lost: ${commandLine("failover")} --stack ${plan.stack}`;
     findings.push(fail("leader", "no node accepts writes", stopped.length > 0 ? waitOrFailOver : log));
   }
-  if (findings.length > 0) return findings;
-  return [pass("leader", "is the only node that accepts writes", leader)];
+  return findings;
 }
 
 /**
@@ -157,14 +158,15 @@ function examineDurability({ plan }: Evidence, scope: ScopePlan, { name: primary
     findings.push(
       pass("durability", `a commit waits for ${required || "no"} standby${required > 1 ? "s" : ""}`, primary),
     );
+  if (declared === 0) return findings;
   const { synchronous_commit = "on" } = server.settings;
-  if (declared > 0 && skipsStandbys(synchronous_commit)) {
+  if (skipsStandbys(synchronous_commit)) {
     report(
       `synchronous_commit is ${synchronous_commit}, so commits do not wait for standbys`,
       "remove it from `parameters`",
     );
   }
-  for (const { target, value } of declared > 0 ? server.commitOverrides : []) {
+  for (const { target, value } of server.commitOverrides) {
     if (!skipsStandbys(value)) continue;
     const reset = `ALTER ${target.replace("role all", "role ALL")} RESET synchronous_commit;`;
     report(`${target} has synchronous_commit=${value}, so its commits do not wait for standbys`, reset);
