@@ -3,8 +3,7 @@ import * as v from "valibot";
 import { archiveSlot } from "../../cluster/config/settings.ts";
 import { backupPorts, describeAllowedHosts } from "../../model/addresses.ts";
 import { type Change, change, type Declared, difference } from "../../model/change.ts";
-import type { ClusterPlan } from "../../model/clusterPlan.ts";
-import { backupsVolume } from "../../model/clusterPlan.ts";
+import { backupsVolume, type ClusterPlan } from "../../model/clusterPlan.ts";
 import type { ClusterSpec } from "../../model/clusterSpec.ts";
 import { planContainer } from "../../model/containers.ts";
 import type { Feature } from "../../model/feature.ts";
@@ -13,7 +12,6 @@ import { booleanSchema, text, wholeNumber } from "../../model/keys/schemas.ts";
 import type { Section, Values } from "../../model/keys/section.ts";
 import { paths } from "../../model/paths.ts";
 import { defaultVersion, otherVersionOf, versionOf } from "../../model/postgres/versions.ts";
-import { siteOf } from "../../model/sites.ts";
 import { commandName } from "../../util/commandLine.ts";
 import { renderArchiving, renderRepository, renderSchedule, renderSecrets, renderServers } from "./pgbackrest.ts";
 
@@ -151,10 +149,8 @@ export const backups: Feature = {
     );
   },
   files(plan, at) {
-    const { backups, nodes, scopes } = plan;
-    const stanzas = Object.fromEntries(scopes.map(({ name, stanza }) => [name, stanza]));
+    const { backups, scopes } = plan;
     const scopesByContainer = Map.groupBy(scopes, ({ name }) => backupContainerFor(plan, name));
-    const remote = nodes.filter((node) => siteOf(plan, node) !== siteOf(plan, backups ?? {})).map(({ name }) => name);
     const ca = backups?.repository.s3?.ca;
     return {
       // Nodes always get this file, so that backups can be turned on without a restart.
@@ -163,17 +159,11 @@ export const backups: Feature = {
       ),
       ...(backups && {
         "backup/pgbackrest.conf": renderRepository(backups),
-        "backup/conf.d/servers.conf": renderServers(nodes, stanzas, at, remote),
+        "backup/conf.d/servers.conf": renderServers(plan, at),
         ...Object.fromEntries(
           [...scopesByContainer].map(([container, ownScopes]) => {
             const file = container === "backup" ? "schedule.json" : `schedule-${container}.json`;
-            return [
-              `backup/${file}`,
-              renderSchedule(
-                backups,
-                ownScopes.map(({ stanza }) => stanza),
-              ),
-            ];
+            return [`backup/${file}`, renderSchedule(backups, ownScopes)];
           }),
         ),
         ...(ca && { "backup/s3-ca.crt": ca }),

@@ -1,5 +1,8 @@
-import { type Address, hostAndPort, type Service, servicePorts } from "../../model/addresses.ts";
+import { type Address, hostAndPort, servicePorts } from "../../model/addresses.ts";
+import type { ClusterPlan, NodePlan, ScopePlan } from "../../model/clusterPlan.ts";
+import type { AddressResolver } from "../../model/feature.ts";
 import { internalHostName, paths } from "../../model/paths.ts";
+import { siteOf } from "../../model/sites.ts";
 import type { BackupsSpec } from "./feature.ts";
 
 const tls = (prefix: string) => ({
@@ -103,16 +106,10 @@ export function renderSecrets(passphrase: string | undefined, s3SecretKey: strin
   });
 }
 
-/** Lists the nodes of each stanza. pgBackRest finds the primary among them, and copies from the first standby, so `remote` ones come last. */
-export function renderServers(
-  nodes: readonly { readonly name: string; readonly scope: string }[],
-  stanzas: Readonly<Record<string, string>>,
-  at: (name: string, service: Service) => Address,
-  remote: readonly string[] = [],
-): string {
-  const sorted = nodes.toSorted(
-    (a, b) => Number(remote.includes(a.name)) - Number(remote.includes(b.name)) || (a.name < b.name ? -1 : 1),
-  );
+/** Lists the nodes of each stanza. pgBackRest finds the primary among them, and copies from the first standby, so those of the other site come last. */
+export function renderServers(plan: ClusterPlan, at: AddressResolver): string {
+  const isRemote = (node: NodePlan) => siteOf(plan, node) !== siteOf(plan, plan.backups!);
+  const sorted = plan.nodes.toSorted((a, b) => Number(isRemote(a)) - Number(isRemote(b)) || (a.name < b.name ? -1 : 1));
   const server = (name: string, prefix: string) => ({
     ...address(prefix, at(name, "archive")),
     [`${prefix}-host-type`]: "tls",
@@ -121,14 +118,14 @@ export function renderServers(
   });
   const sections = [...Map.groupBy(sorted, ({ scope }) => scope)].map(([scope, members]) => {
     const servers = members.map(({ name }, index) => server(name, `pg${index + 1}`));
-    return [stanzas[scope]!, Object.assign({}, ...servers)];
+    return [plan.scopes.find(({ name }) => name === scope)!.stanza, Object.assign({}, ...servers)];
   });
   return asIni(Object.fromEntries(sections));
 }
 
 /** Renders the schedule for the backup program in the image. */
-export const renderSchedule = ({ full, differential }: BackupsSpec, stanzas: readonly string[]): string =>
-  `${JSON.stringify({ full, differential, stanzas }, null, 2)}\n`;
+export const renderSchedule = ({ full, differential }: BackupsSpec, scopes: readonly ScopePlan[]): string =>
+  `${JSON.stringify({ full, differential, stanzas: scopes.map(({ stanza }) => stanza) }, null, 2)}\n`;
 
 type Ini = Readonly<Record<string, Readonly<Record<string, string | number>>>>;
 

@@ -8,8 +8,7 @@ import { stackConfigPath } from "../../model/clusterSpec.ts";
 import { type Finding, fail, pass } from "../../model/finding.ts";
 import { internalHostName } from "../../model/paths.ts";
 import { limits } from "../../observe/alerts.ts";
-import { type Evidence, type NoAnswer, noAnswer, serverOf, writableNodes } from "../../observe/evidence.ts";
-import type { Server } from "../../observe/server.ts";
+import { type Evidence, type NoAnswer, noAnswer, type Primary, primaryOf } from "../../observe/evidence.ts";
 import { recloneCommand } from "../../postgres/patroni.ts";
 import { commandLine, logsCommand } from "../../util/commandLine.ts";
 import { formatAgo, formatBytes, formatMinute, pluralize } from "../../util/units.ts";
@@ -52,16 +51,13 @@ export function examineBackups(evidence: Evidence): Finding[] {
     ? [fail("backup", backups.noAnswer, logsCommand(plan.stack, backups.failedContainer ?? "backup"))]
     : [];
   const findings = plan.scopes.flatMap((scope) => {
-    const [primary] = writableNodes(evidence, scope);
-    const server = primary === undefined ? undefined : serverOf(evidence, primary);
+    const primary = primaryOf(evidence, scope);
     const state = "noAnswer" in backups ? undefined : backups.find((each) => each.scope === scope.name)!;
     const label = plan.scopes.length > 1 ? scope.name : undefined;
     return [
-      state && examineLatest(state, plan, scope.stanza, at, label),
-      ...examineDamagedPages(state?.backups.at(-1), plan, scope, primary),
-      server &&
-        (examineArchiveBacklog(server, plan, primary!) ??
-          (state && examineWalArchive(state, server, plan.stack, primary!))),
+      state && examineLatest(state, plan, scope, at, label),
+      ...examineDamagedPages(state?.backups.at(-1), plan, scope, primary?.name),
+      primary && (examineArchiveBacklog(primary, plan) ?? (state && examineWalArchive(state, primary, plan.stack))),
     ].filter((each) => each !== undefined);
   });
   return [...unresponsive, ...findings];
@@ -70,12 +66,12 @@ export function examineBackups(evidence: Evidence): Finding[] {
 function examineLatest(
   { doing, fault, code, failures, backups, restorableSince, damage }: ScopeBackups,
   plan: ClusterPlan,
-  stanza: string,
+  scope: ScopePlan,
   at: number,
   label?: string,
 ): Finding {
   const { stack, backups: { repository } = {} } = plan;
-  if (fault && failures > limits.backupFailures) return fail("backup", fault, remedyFor(code, plan, stanza), label);
+  if (fault && failures > limits.backupFailures) return fail("backup", fault, remedyFor(code, plan, scope), label);
   const newest = backups.at(-1);
   if (newest === undefined) return pass("backup", `the first backup is under way${doing ? `: ${doing}` : ""}`, label);
   const damageList = damage.slice(0, 3).join(", ");
@@ -129,53 +125,54 @@ function examineDamagedPages(
     });
 }
 
-function remedyFor(code: FaultCode | undefined, plan: ClusterPlan, stanza: string): string {
+function remedyFor(code: FaultCode | undefined, plan: ClusterPlan, { stanza, nodes }: ScopePlan): string {
   const { stack } = plan;
+  const takeBackup = `${commandLine("backup")} --stack ${stack}`;
   const forget = `${dockerCommand(plan, "exec", "backup")} backup forget ${stanza}`;
+  const own = `${dockerCommand(plan, "exec", "backup")} backup own ${stanza}`;
   switch (code) {
     case "other database":
       return `to restore the previous database: \`${commandLine("restore")} --stack ${stack} --in-place\`. To delete its backups instead: ${forget}`;
     case "other cluster":
-      return `to test a restore: \`${commandLine("restore")} --stack ${stack} --as NEW\`. If the other cluster is gone, this one takes over the repository after ten minutes, or at once: ${dockerCommand(plan, "exec", "backup")} backup own ${stanza}`;
+      return `to test a restore: \`${commandLine("restore")} --stack ${stack} --as NEW\`. If the other cluster is gone, this one takes over the repository after ten minutes, or at once: ${own}`;
     case "other folder":
-      return `mount the repository's disk or share, then: \`${dockerCommand(plan, "restart", "backup")}\`. To start a new repository in this folder, let the containers write to it, then: ${dockerCommand(plan, "exec", "backup")} backup own ${stanza}`;
+      return `mount the repository's disk or share, then: \`${dockerCommand(plan, "restart", "backup")}\`. To start a new repository in this folder, let the containers write to it, then: ${own}`;
     case "other past": {
-      const { nodes } = plan.scopes.find((scope) => scope.stanza === stanza)!;
       const command =
         nodes.length > 1 ? `${commandLine("switchover")} --stack ${stack}` : dockerCommand(plan, "restart", nodes[0]!);
       return `\`${command}\`: the cluster then switches to a timeline that the repository does not have yet, and a backup starts automatically`;
     }
     case "live database":
-      return `repair this on the primary; the backups can be restored, but have the same fault. Then: ${commandLine("backup")} --stack ${stack} --full`;
+      return `repair this on the primary; the backups can be restored, but have the same fault. Then: ${takeBackup} --full`;
     case "full":
-      return `free disk space in the repository; or lower \`backups.days\` in ${stackConfigPath(stack)}, or choose another \`backups.folder\`, and run \`${commandLine("up")} --stack ${stack}\`. Then: ${commandLine("backup")} --stack ${stack}`;
+      return `free disk space in the repository; or lower \`backups.days\` in ${stackConfigPath(stack)}, or choose another \`backups.folder\`, and run \`${commandLine("up")} --stack ${stack}\`. Then: ${takeBackup}`;
     case "key":
       // S3 answers both clock skew and a wrong key with status 403.
       return `if the bucket rejects the request's time: correct the Docker host's clock, or find out why requests take minutes. Otherwise set \`backups.s3.accessKey\` and the secret \`s3SecretKey\` to a key that may read, write, list and delete there`;
     case "bucket":
-      return `fix the bucket, or \`backups.s3\` in ${stackConfigPath(stack)}. The backup is retried every five minutes; to retry now: ${commandLine("backup")} --stack ${stack}`;
+      return `fix the bucket, or \`backups.s3\` in ${stackConfigPath(stack)}. The backup is retried every five minutes; to retry now: ${takeBackup}`;
     case "passphrase":
       return "set the previous `backupPassphrase` again, or choose another folder or path in `backups`";
     case "no index":
       return `restore the missing files, if you have a copy. Otherwise delete the remaining backups, and a new one starts automatically: ${forget}`;
     default:
-      return `the backup is retried every five minutes. If the repository is damaged: \`${commandLine("backup")} --stack ${stack} --full\`. If its folder was moved or remounted: \`${dockerCommand(plan, "restart", "backup")}\`. For details: ${logsCommand(plan.stack, "backup")}`;
+      return `the backup is retried every five minutes. If the repository is damaged: \`${takeBackup} --full\`. If its folder was moved or remounted: \`${dockerCommand(plan, "restart", "backup")}\`. For details: ${logsCommand(plan.stack, "backup")}`;
   }
 }
 
 /** Checks the backlog of WAL archiving. Needs only the primary, so it also works when the repository is down. */
-function examineArchiveBacklog({ at, archiving, slots }: Server, plan: ClusterPlan, node: string): Finding | undefined {
-  const { waiting, since } = archiving;
-  const ageSeconds = since === null ? 0 : at - since;
+function examineArchiveBacklog({ name: node, server }: Primary, plan: ClusterPlan): Finding | undefined {
+  const { waiting, since } = server.archiving;
+  const ageSeconds = since === null ? 0 : server.at - since;
   if (ageSeconds <= limits.archive) return undefined;
-  const bytes = slots.find(({ name }) => name === archiveSlot)?.kept ?? waiting * walSegmentBytes;
+  const bytes = server.slots.find(({ name }) => name === archiveSlot)?.kept ?? waiting * walSegmentBytes;
   const detail = `WAL archiving is ${Math.round(ageSeconds / 60)} min behind: ${pluralize(waiting, "WAL file")} (${formatBytes(bytes)}) not archived`;
   const logs = `\`${logsCommand(plan.stack, "backup")}\`, and ${logsCommand(plan.stack, node)}`;
   return fail("archive", detail, logs, node);
 }
 
-function examineWalArchive(state: ScopeBackups, { at, archiving }: Server, stack: string, node: string): Finding {
-  const { last, lastAt } = archiving;
+function examineWalArchive(state: ScopeBackups, { name: node, server }: Primary, stack: string): Finding {
+  const { last, lastAt } = server.archiving;
   const { newestWal } = state;
   if (last !== null && newestWal !== undefined && walFileNumber(last) > walFileNumber(newestWal) + 1) {
     const detail = `the WAL archive has a gap after ${newestWal}: backups were turned off, or the repository was unreachable for too long`;
@@ -184,7 +181,9 @@ function examineWalArchive(state: ScopeBackups, { at, archiving }: Server, stack
     return fail("archive", detail, remedy, node);
   }
   const newest =
-    lastAt === null ? "the first WAL file is not full yet" : `WAL last archived ${Math.round(at - lastAt)} s ago`;
+    lastAt === null
+      ? "the first WAL file is not full yet"
+      : `WAL last archived ${Math.round(server.at - lastAt)} s ago`;
   const { restorableSince: start, fault } = state;
   const recoveryWindow = start && !fault ? `; point-in-time recovery is possible from ${formatMinute(start)}` : "";
   return pass("archive", `${newest}${recoveryWindow}`, node);
