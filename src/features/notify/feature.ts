@@ -3,6 +3,7 @@ import { withMetrics } from "../../cluster/config/haproxy.ts";
 import { hostAndPort, isMultiHost, serviceAddress } from "../../model/addresses.ts";
 import { change, difference } from "../../model/change.ts";
 import { type ClusterPlan, type ContainerPlan, clientScope, containersWithRole } from "../../model/clusterPlan.ts";
+import type { ClusterSpec } from "../../model/clusterSpec.ts";
 import { planOnEachHost } from "../../model/containers.ts";
 import type { AddressResolver, Feature } from "../../model/feature.ts";
 import type { Keys } from "../../model/keys/key.ts";
@@ -71,8 +72,7 @@ export const notify: Feature = {
   ],
 };
 
-const urlOf = ({ notify }: ClusterPlan | { readonly notify?: { readonly url?: string } }) =>
-  notify && (notify.url ?? "a secret");
+const urlOf = ({ notify }: ClusterSpec) => notify && (notify.url ?? "a secret");
 
 /** Renders the config of the notify program. Over several hosts, a container without a published port is polled from its own host. */
 function renderConfig(plan: ClusterPlan, at: AddressResolver): string {
@@ -90,10 +90,8 @@ function renderConfig(plan: ClusterPlan, at: AddressResolver): string {
   const polled = plan.containers.filter(({ metrics, role }) => metrics && role !== "notify");
   const urls = (isSelected: (each: ContainerPlan) => boolean) =>
     Object.fromEntries(polled.filter(isSelected).map((each) => [each.name, metricsUrlOf(each)]));
-  const beside = containersWithRole(plan, "notify").map(({ name, host }) => [
-    name,
-    urls((each) => isHostLocal(each) && each.host === host),
-  ]);
+  const notifiers = containersWithRole(plan, "notify");
+  const beside = notifiers.map(({ name, host }) => [name, urls((each) => isHostLocal(each) && each.host === host)]);
   const upgradeNodes = plan.scopes.filter(({ follows }) => follows).flatMap(({ nodes }) => nodes);
   const arbiters = containersWithRole(plan, "arbiter");
   const etcdUrls = (members: readonly ContainerPlan[]) =>
@@ -113,7 +111,7 @@ function renderConfig(plan: ClusterPlan, at: AddressResolver): string {
     // Each site notifies by itself, since the other may be lost.
     ...(hasTwoSites(plan) && {
       etcd_by_notifier: Object.fromEntries(
-        containersWithRole(plan, "notify").map((each) => [each.name, etcdUrls(onSameSite(plan, each, arbiters))]),
+        notifiers.map((each) => [each.name, etcdUrls(onSameSite(plan, each, arbiters))]),
       ),
     }),
     limits: alerts.flatMap(thresholdOf),

@@ -1,7 +1,7 @@
 import { containerOf } from "../../docker/clusterContainers.ts";
 import { ignoreUnreachableHost } from "../../docker/container.ts";
 import { type ClusterPlan, clientScope } from "../../model/clusterPlan.ts";
-import { type Finding, pass } from "../../model/finding.ts";
+import { type Finding, note } from "../../model/finding.ts";
 import { type Evidence, writableNodes } from "../../observe/evidence.ts";
 
 // PgBouncer renames prepared statements, so a driver that runs DEALLOCATE gets an error, which aborts its transaction. PHP's PDO hides
@@ -29,5 +29,5 @@ export function examineFailedDeallocate({ failedDeallocate }: Evidence): Finding
   const detail = `DEALLOCATE of prepared statement ${failedDeallocate} failed: the client's transaction was rolled back, even if its driver reported a commit`;
   const remedy =
     "turn off prepared statements in clients of the pooler that use DEALLOCATE; in PHP: PDO::PGSQL_ATTR_DISABLE_PREPARES => true";
-  return [{ ...pass("pool", detail), remedy }];
+  return [note("pool", detail, remedy)];
 }

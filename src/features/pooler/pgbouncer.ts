@@ -109,8 +109,8 @@ backend new-worker
 /** Renders the pooler's own route to the nodes with `role`. The pooler must not depend on the proxy, which updates replace. */
 export const renderPoolProxy = (
   spec: LimitInputs & { readonly listeners: readonly Listener[] },
-  at?: Parameters<typeof renderHaproxy>[1],
-  role: Listener["role"] = "primary",
+  at: Parameters<typeof renderHaproxy>[1],
+  role: Listener["role"],
 ): string => {
   const listeners = spec.listeners.filter(({ name }) => name === role).map((each) => ({ ...each, internal: 5432 }));
   return renderHaproxy(listeners, at, poolerFrontend(poolerConnectionLimit(spec))) + newWorkerBackend;

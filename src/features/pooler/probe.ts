@@ -16,7 +16,7 @@ import {
   containersWithRole,
   dockerCommand,
 } from "../../model/clusterPlan.ts";
-import { type Finding, fail, pass } from "../../model/finding.ts";
+import { type Finding, fail, note, pass } from "../../model/finding.ts";
 import type { Secrets } from "../../model/secrets.ts";
 import { type Evidence, writableNodes } from "../../observe/evidence.ts";
 import type { Probe } from "../../observe/probe.ts";
@@ -92,7 +92,5 @@ function examineImageAge({ plan, containers }: Evidence, pools: readonly Contain
   const nodeImages = plan.nodes.map(({ name }) => containers[name]?.image);
   if (pools.every(({ name }) => nodeImages.includes(containers[name]?.image))) return [];
   const detail = "has older packages than the nodes; updating the pooler makes its clients reconnect";
-  return [
-    { ...pass("packages", detail, pools[0]!.role), remedy: `${commandLine("update")} --stack ${plan.stack} --pool` },
-  ];
+  return [note("packages", detail, `${commandLine("update")} --stack ${plan.stack} --pool`, pools[0]!.role)];
 }

@@ -14,15 +14,21 @@ import { awaitPromoted } from "./switchover.ts";
 const reportSeconds = 5;
 
 /** Whether a node can be promoted only by overriding the other site: it is on the standby site, or waits for that site's consent. */
-export const needsTakeover = ({ is_standby, is_leader, may_write, position }: SiteReport): boolean =>
+const needsTakeover = ({ is_standby, is_leader, may_write, position }: SiteReport): boolean =>
   position > 0 && (is_standby || (is_leader && !may_write));
 
 export const takeoverCommand = ({ stack }: ClusterPlan, node: string): string =>
   `${commandLine("failover")} --stack ${stack} --to ${node} --allow-data-loss`;
 
 /** The node with the most WAL among those that a forced failover could promote. */
-export const bestCandidate = (reports: readonly SiteReport[]): SiteReport | undefined =>
+const bestCandidate = (reports: readonly SiteReport[]): SiteReport | undefined =>
   reports.filter(needsTakeover).toSorted((a, b) => b.position - a.position)[0];
+
+/** The node that a forced failover promotes by default: the standby site counts only if no node of the primary site reports. */
+export function defaultCandidate(reports: readonly SiteReport[]): SiteReport | undefined {
+  const primarySite = reports.filter(({ is_standby }) => !is_standby);
+  return bestCandidate(primarySite.length > 0 ? primarySite : reports);
+}
 
 /**
  * Promotes a site without the consent of the other, and returns the new primary. Undefined if the failover is one within the
@@ -37,10 +43,7 @@ export async function failOverSite(
   const others = plan.nodes.filter((node) => !site.includes(node));
   // The other site is probably unreachable, and must not delay the failover.
   const reports = (await Promise.all([readSiteReports(plan, site), readSiteReports(plan, others, 3_000)])).flat();
-  const primarySite = reports.filter(({ is_standby }) => !is_standby);
-  const target = to
-    ? reports.filter(needsTakeover).find(({ node }) => node === to)
-    : bestCandidate(primarySite.length > 0 ? primarySite : reports);
+  const target = to ? reports.filter(needsTakeover).find(({ node }) => node === to) : defaultCandidate(reports);
   if (target === undefined) return undefined;
   const primary = reports.find(({ is_writable }) => is_writable);
   if (primary) throw refusal(plan, target, `${primary.node} on site ${primary.site} accepts writes`);

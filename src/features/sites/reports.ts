@@ -1,3 +1,4 @@
+import { setTimeout as delay } from "node:timers/promises";
 import { containerOf } from "../../docker/clusterContainers.ts";
 import type { ClusterPlan } from "../../model/clusterPlan.ts";
 import { siteOf } from "../../model/sites.ts";
@@ -34,7 +35,7 @@ export async function readSiteReports(
   nodes = plan.nodes,
   timeoutMs = 10_000,
 ): Promise<SiteReport[]> {
-  const timeout = new Promise<undefined>((resolve) => setTimeout(resolve, timeoutMs, undefined).unref());
+  const timeout = delay(timeoutMs, undefined, { ref: false });
   const reports = nodes.map(async (node) => {
     const response = await Promise.race([requestPatroni(containerOf(plan, node.name), "GET", "/site"), timeout]);
     const report = response?.status === 200 ? JSON.parse(response.body) : {};

@@ -5,7 +5,7 @@ import { type Finding, fail, note, pass } from "../../model/finding.ts";
 import { hasTwoSites, siteOf, sitesOf } from "../../model/sites.ts";
 import { type Evidence, serverOf } from "../../observe/evidence.ts";
 import { formatBytes } from "../../util/units.ts";
-import { bestCandidate, takeoverCommand } from "./failover.ts";
+import { defaultCandidate, takeoverCommand } from "./failover.ts";
 import { maxSilenceSeconds, readSiteReports, type SiteReport } from "./reports.ts";
 
 declare module "../../observe/evidence.ts" {
@@ -49,8 +49,7 @@ async function findStateSite({ hosts }: ClusterPlan): Promise<string | undefined
 
 function examineWithoutPrimary(plan: ClusterPlan, reports: readonly SiteReport[]): Finding[] {
   const handover = reports.find((each) => each.handover)?.handover;
-  const primarySite = reports.filter(({ is_standby }) => !is_standby);
-  const candidate = bestCandidate(primarySite.length > 0 ? primarySite : reports);
+  const candidate = defaultCandidate(reports);
   // Other checks report a failure within the primary site.
   if (!candidate || (candidate.is_standby && !handover && candidate.silence < maxSilenceSeconds)) return [];
   const detail = handover
@@ -98,25 +97,15 @@ function examineStandbySite(evidence: Evidence, primary: SiteReport): Finding {
 /** Names what a disaster on the primary site would destroy besides its nodes. */
 function examineDependencies({ plan, sites }: Evidence, site: string): Finding[] {
   const { backups } = plan;
-  const hasBackups = backups && !backups.repository.s3 && siteOf(plan, backups) === site;
-  return [
-    ...(hasBackups
-      ? [
-          note(
-            "site",
-            `the only backups are on the primary site, ${site}`,
-            "use `backups.s3`, or set `backups.host` to a host of the other site",
-          ),
-        ]
-      : []),
-    ...(sites!.stateSite === site
-      ? [
-          note(
-            "site",
-            `Pulumi's state is in files on the primary site, ${site}; \`failover\` works without it, but \`up\` does not`,
-            "keep the state and its passphrase elsewhere: see docs/how-to/disaster-recovery.md",
-          ),
-        ]
-      : []),
-  ];
+  const findings: Finding[] = [];
+  if (backups && !backups.repository.s3 && siteOf(plan, backups) === site) {
+    const remedy = "use `backups.s3`, or set `backups.host` to a host of the other site";
+    findings.push(note("site", `the only backups are on the primary site, ${site}`, remedy));
+  }
+  if (sites!.stateSite === site) {
+    const detail = `Pulumi's state is in files on the primary site, ${site}; \`failover\` works without it, but \`up\` does not`;
+    const remedy = "keep the state and its passphrase elsewhere: see docs/how-to/disaster-recovery.md";
+    findings.push(note("site", detail, remedy));
+  }
+  return findings;
 }

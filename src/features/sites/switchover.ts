@@ -1,8 +1,7 @@
 import { disconnectStalledStandbys } from "../../cluster/nodes/stalledStandbys.ts";
 import { awaitReplayed, prepareStop } from "../../cluster/nodes/switchover.ts";
 import { containerOf } from "../../docker/clusterContainers.ts";
-import type { ClusterPlan } from "../../model/clusterPlan.ts";
-import { containerPlanOf } from "../../model/clusterPlan.ts";
+import { type ClusterPlan, containerPlanOf } from "../../model/clusterPlan.ts";
 import { onSameSite } from "../../model/sites.ts";
 import { withConnection } from "../../postgres/connections.ts";
 import { requestPatroni } from "../../postgres/patroni.ts";
