@@ -1,3 +1,4 @@
+import { shellQuote } from "../util/commandLine.ts";
 import { projectDir } from "../util/project.ts";
 import { UserError } from "../util/userError.ts";
 
@@ -34,6 +35,6 @@ export function describeError(error: unknown): string {
     return "The connection to a PostgreSQL server was lost. Run `status` to check the cluster.";
   if (address?.endsWith("docker.sock")) return `The Docker Engine does not answer: ${message}`;
   if ((code === "EACCES" || code === "EPERM") && path?.startsWith(`${projectDir}/`))
-    return `${message}\nIf an earlier run with sudo created this file, take ownership again: sudo chown -R "$(id -u):$(id -g)" '${projectDir.replaceAll("'", "'\\''")}'`;
+    return `${message}\nIf an earlier run with sudo created this file, take ownership again: sudo chown -R "$(id -u):$(id -g)" ${shellQuote(projectDir)}`;
   return statusCode === undefined ? (stack ?? String(error)) : `Docker says: ${json?.message ?? message}`;
 }

@@ -6,13 +6,11 @@ import { createHash } from "node:crypto";
 import { existsSync, lstatSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { constants, homedir } from "node:os";
 import { dirname, join } from "node:path";
-import { fileURLToPath } from "node:url";
-import { compileCache, modules } from "./compileCache.mjs";
+import { compileCache, modules, root as project } from "./compileCache.mjs";
 
-const project = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 const isClone = modules === join(project, "node_modules");
 // Inside node_modules, so that both are deleted together; written only after a successful install.
-const stampFile = join(project, "node_modules", ".postgres-cluster-installed");
+const stampFile = join(modules, ".postgres-cluster-installed");
 
 /** Identifies what node_modules depends on. */
 function wantedStamp() {
@@ -24,7 +22,7 @@ function wantedStamp() {
 function isInstalled(stamp) {
   if (existsSync(stampFile) && readFileSync(stampFile, "utf8") === stamp) return true;
   // npm's record of the contents of node_modules, written when an install has finished.
-  const record = join(project, "node_modules", ".package-lock.json");
+  const record = join(modules, ".package-lock.json");
   if (!existsSync(record)) return false;
   const [installed, wanted] = [record, join(project, "package-lock.json")].map(
     (file) => JSON.parse(readFileSync(file, "utf8")).packages,
@@ -61,7 +59,6 @@ function npmCi() {
 
 /** `npm ci` would empty the target of a symlinked node_modules, which other checkouts may share. */
 function refuseSymlinkedModules() {
-  const modules = join(project, "node_modules");
   if (!lstatSync(modules, { throwIfNoEntry: false })?.isSymbolicLink()) return;
   throw new Error(
     `${modules} is a link, and its target does not match package-lock.json. Nothing was changed, because other checkouts may use ` +

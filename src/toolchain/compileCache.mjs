@@ -1,7 +1,8 @@
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
-const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
+/** The root folder of this code: the git clone, or the installed package. */
+export const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 const index = root.lastIndexOf("/node_modules/");
 
 /** The node_modules folder of a clone, or the one that this package is installed in. */

@@ -1,7 +1,6 @@
 import { spawn } from "node:child_process";
 import { closeSync, existsSync, fstatSync, openSync, readFileSync, rmSync } from "node:fs";
-import type { DockerHost } from "../docker/dockerHost.ts";
-import { EngineUnreachable } from "../docker/dockerHost.ts";
+import { type DockerHost, EngineUnreachable } from "../docker/dockerHost.ts";
 import { commandName } from "../util/commandLine.ts";
 import type { Progress } from "../util/progress.ts";
 import { ifFileExists } from "../util/project.ts";

@@ -9,7 +9,7 @@ import { findPassphrase } from "../pulumi/passphrase.ts";
 import type { Prepared, PulumiToolchain } from "../pulumi/prepared.ts";
 import { ensureStack, listStacks, readStackConfig } from "../pulumi/stack.ts";
 import { findStackState } from "../pulumi/state.ts";
-import { isInstalled } from "../util/commandLine.ts";
+import { isInstalled, shellQuote } from "../util/commandLine.ts";
 import { createProgress, formatDuration, type Progress, runConcurrently } from "../util/progress.ts";
 import { packageDir, projectDir, pulumiVersion } from "../util/project.ts";
 import { UserError } from "../util/userError.ts";
@@ -72,17 +72,17 @@ export async function prepare(
   const prepared = { project, exports, path, dockerHost, backend, passphrase, pulumi };
   if (needs.stack !== undefined) await ensureStack(prepared, needs.stack, progress);
   const cluster = needs.stack ?? needs.cluster;
-  const state = cluster === undefined ? undefined : await findStackState(prepared, cluster);
   if (cluster !== undefined) {
+    const state = await findStackState(prepared, cluster);
     const { refuseOtherProject } = await import("../pulumi/ownership.ts");
     const hosts = await loadHosts(project, cluster);
     await refuseOtherProject(cluster, { hosts, resources: state?.resources }, project);
-  }
-  if (cluster !== undefined && state !== undefined) {
-    const { refuseOtherEngine } = await import("../pulumi/sameEngine.ts");
-    await refuseOtherEngine(prepared, cluster, state.resources); // before anything is created on this Engine
-    const { caCertificate } = state.resources.find(({ type }) => type === "pulumi:pulumi:Stack")?.outputs ?? {};
-    if (typeof caCertificate === "string") provideCaFile(cluster, caCertificate, project);
+    if (state !== undefined) {
+      const { refuseOtherEngine } = await import("../pulumi/sameEngine.ts");
+      await refuseOtherEngine(prepared, cluster, state.resources); // before anything is created on this Engine
+      const { caCertificate } = state.resources.find(({ type }) => type === "pulumi:pulumi:Stack")?.outputs ?? {};
+      if (typeof caCertificate === "string") provideCaFile(cluster, caCertificate, project);
+    }
   }
   if (needs.baseImage) {
     const { ensureBaseImage } = await import("./baseImage.ts");
@@ -181,7 +181,7 @@ const hasNoState = (backend: Backend, stack: string): boolean =>
  * has it.
  */
 export function shellExports({ exports, path }: Pick<Prepared, "exports" | "path">): string {
-  const quote = (value: string) => (/^[\w@%+=:,./-]+$/.test(value) ? value : `'${value.replaceAll("'", `'\\''`)}'`);
+  const quote = (value: string) => (/^[\w@%+=:,./-]+$/.test(value) ? value : shellQuote(value));
   const lines = Object.entries(exports)
     .filter(([name]) => name !== "PULUMI_CONFIG_PASSPHRASE")
     .map(([name, value]) => `export ${name}=${quote(value)}`);

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { dirname, extname, join, relative } from "node:path";
 import packageJson from "../../package.json" with { type: "json" };
-import { isInstalled } from "./commandLine.ts";
+import { isInstalled, shellQuote } from "./commandLine.ts";
 
 /** The root folder of this code: the git clone, or the installed package. */
 export const packageDir = dirname(dirname(import.meta.dirname));
@@ -23,7 +23,7 @@ export const sourcePath = (path: string): string => relative(process.cwd(), join
 /** Like `sourcePath`, for a script that a shell runs: adds the file extension (.ts or .js), and quotes if needed. */
 export function scriptPath(path: string): string {
   const file = sourcePath(`${path}${extname(import.meta.filename)}`);
-  return /^[\w@+./-]+$/.test(file) ? file : `'${file.replaceAll("'", "'\\''")}'`;
+  return /^[\w@+./-]+$/.test(file) ? file : shellQuote(file);
 }
 
 /** Where the project keeps generated files specific to this checkout: never committed, mode 0700. */

@@ -64,7 +64,7 @@ export async function awaitForegroundChild(started: ChildProcess): Promise<numbe
     return await new Promise((resolve, reject) => {
       started.on("error", reject);
       started.on("exit", (code, signal) => {
-        if (signal !== null) resolve(128 + constants.signals[signal]);
+        if (signal !== null) resolve(signalExitCode(signal));
         else resolve(code !== 0 && received !== undefined ? signalExitCode(received) : (code ?? 1));
       });
     });
@@ -96,4 +96,4 @@ export async function forwardingInterrupts<T>(work: (interrupts: EventEmitter) =
   }
 }
 
-const signalExitCode = (signal: Signal): number => 128 + constants.signals[signal];
+const signalExitCode = (signal: NodeJS.Signals): number => 128 + constants.signals[signal];

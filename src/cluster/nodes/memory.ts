@@ -8,16 +8,16 @@ const megabyte = 2 ** 20;
 /** Memory needed besides `shared_buffers`, for Patroni and a few sessions. */
 const overheadBytes = 128 * megabyte;
 
+const bufferBytes = (buffers = findParameter({}, "shared_buffers")!.boot): number =>
+  parseNumber(buffers, "8kB")! * 8192;
+
 /**
  * Why `memory` bytes are too little for these `shared_buffers`; undefined if they are enough. A server starts with any
  * value, because the kernel allocates a page only on first use. It is OOM-killed later, and so is each node promoted
  * after it.
  */
-export function checkBufferMemory(
-  memory: number,
-  buffers = findParameter({}, "shared_buffers")!.boot,
-): string | undefined {
-  const bytes = parseNumber(buffers, "8kB")! * 8192;
+export function checkBufferMemory(memory: number, buffers?: string): string | undefined {
+  const bytes = bufferBytes(buffers);
   // The image's per-process memory limit always allows a query at least a quarter of the memory.
   const required = Math.ceil(Math.max(bytes + overheadBytes, bytes / 0.75) / megabyte) * megabyte;
   if (memory >= required) return undefined;
@@ -34,11 +34,8 @@ const defaultShmBytes = parseNumber(clusterKeys.resources.keys.shmSize.default, 
  * towards the container's memory, the per-process limit does not cover it, and a parallel build of a vector index
  * allocates all of `maintenance_work_mem` there at once.
  */
-export function checkShmMemory(
-  { memory, shmSize }: ResourcesSpec,
-  buffers = findParameter({}, "shared_buffers")!.boot,
-): string | undefined {
-  const required = shmSize + parseNumber(buffers, "8kB")! * 8192 + overheadBytes;
+export function checkShmMemory({ memory, shmSize }: ResourcesSpec, buffers?: string): string | undefined {
+  const required = shmSize + bufferBytes(buffers) + overheadBytes;
   if (shmSize <= defaultShmBytes || memory >= required) return undefined;
   const [has, needs, size] = [memory, Math.ceil(required / megabyte) * megabyte, shmSize].map((each) =>
     formatNumber(each, "B"),

@@ -14,10 +14,8 @@ export function containerConnectionString(
   return `postgresql://${address}/${database}?sslmode=verify-full&sslrootcert=${paths.clientCa}`;
 }
 
-type Endpoints = Pick<ClusterPlan, "hosts" | "dnsName">;
-
 /** The addresses at which clients connect, for messages. */
-export const formatEndpoints = ({ hosts }: Omit<Endpoints, "dnsName">, port: number): string =>
+export const formatEndpoints = ({ hosts }: Pick<ClusterPlan, "hosts">, port: number): string =>
   hosts.map(({ address }) => `${address}:${port}`).join(", ");
 
 /**
@@ -26,7 +24,7 @@ export const formatEndpoints = ({ hosts }: Omit<Endpoints, "dnsName">, port: num
  * For a single host, the URI is meant for clients on that host, and has its address.
  */
 export function connectionString(
-  plan: Endpoints & Pick<ClusterPlan, "owner" | "database">,
+  plan: Pick<ClusterPlan, "hosts" | "dnsName" | "owner" | "database">,
   port: number,
   password: string,
   caFile: string,

@@ -2,7 +2,7 @@ import pg from "pg";
 import type { ClusterPlan } from "../../model/clusterPlan.ts";
 import type { NoAnswer } from "../../observe/evidence.ts";
 import { examineValidity, type Validity } from "../pki/validity.ts";
-import { explainFailure, peerValidity, probeClientConfig, streamOf } from "./loginProbe.ts";
+import { explainFailure, peerValidity, probeClientConfig } from "./loginProbe.ts";
 
 /** The address of a host that accepts clients on `port`; the first host's if none does. */
 export async function findReachableHost(plan: ClusterPlan, port = plan.port): Promise<string> {
@@ -33,8 +33,8 @@ export const probeEndpoints = (plan: ClusterPlan, port: number): Promise<Endpoin
  * Checks without a password whether a client could log in at a published port: a server that asks for the password is
  * up. Returns the validity period of the server's certificate, or the error.
  */
-export async function probeHost(plan: ClusterPlan, port: number, host: string): Promise<Validity | NoAnswer> {
-  let atPasswordRequest: Validity | NoAnswer | undefined;
+export async function probeHost(plan: ClusterPlan, port: number, host: string): Promise<EndpointState> {
+  let atPasswordRequest: EndpointState | undefined;
   const client: pg.Client = new pg.Client({
     ...probeClientConfig(host, port),
     user: plan.owner,
@@ -43,7 +43,7 @@ export async function probeHost(plan: ClusterPlan, port: number, host: string): 
     ssl: { rejectUnauthorized: false },
     password: () => {
       atPasswordRequest = unlessExpired(plan, peerValidity(client));
-      streamOf(client).end(); // the server would log a Terminate message as a failed authentication
+      client.connection.stream.end(); // the server would log a Terminate message as a failed authentication
       throw new Error("the probe sends no password");
     },
   });
@@ -61,7 +61,7 @@ export async function probeHost(plan: ClusterPlan, port: number, host: string): 
 }
 
 /** Clients reject an expired certificate, so such an endpoint counts as unreachable. */
-function unlessExpired(plan: ClusterPlan, validity: Validity): Validity | NoAnswer {
+function unlessExpired(plan: ClusterPlan, validity: Validity): EndpointState {
   const { ok, detail, remedy } = examineValidity(plan, "the certificate", validity, Date.now());
   return ok || validity.to > Date.now() ? validity : { noAnswer: `${detail}: ${remedy}` };
 }

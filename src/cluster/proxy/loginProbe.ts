@@ -63,9 +63,8 @@ const codesRepairedByUp = ["CERT_HAS_EXPIRED", "28P01"];
 export async function explainFailure(plan: ClusterPlan, error: unknown): Promise<LoginFailure> {
   const { publishAddress, network } = plan;
   const result = noAnswer(error);
-  if (codesRepairedByUp.includes((error as { code?: string }).code ?? ""))
-    return { ...result, remedy: upRepairsText(plan) };
-  const { code, routine } = error as pg.DatabaseError;
+  const { code, routine, syscall } = error as pg.DatabaseError & NodeJS.ErrnoException;
+  if (codesRepairedByUp.includes(code ?? "")) return { ...result, remedy: upRepairsText(plan) };
   if (code === "53300" && routine === "InitializeSessionUserId") return { ...result, isAtLimit: true };
   const host = clientHost(publishAddress);
   if (
@@ -74,7 +73,7 @@ export async function explainFailure(plan: ClusterPlan, error: unknown): Promise
     /Connection terminated unexpectedly|ECONNRESET|login rejected|no pg_hba/.test(result.noAnswer)
   )
     return { ...result, remedy: "check that `allow` has the address of the machine that runs this command" };
-  if ((error as NodeJS.ErrnoException).syscall !== "connect" || !isLoopback(host)) return result;
+  if (syscall !== "connect" || !isLoopback(host)) return result;
   const details = await engineAt().getNetwork(network).inspect().catch(noAnswer);
   const gateway = "IPAM" in details && details.IPAM?.Config?.find(({ Gateway }) => Gateway)?.Gateway;
   if (!gateway || (await machineHasAddress(gateway))) return result;
@@ -109,6 +108,5 @@ async function withClient<T>(config: pg.ClientConfig, work: (client: pg.Client) 
   }
 }
 
-export const streamOf = (client: pg.Client): TLSSocket =>
-  (client as unknown as { connection: { stream: TLSSocket } }).connection.stream;
-export const peerValidity = (client: pg.Client): Validity => validityOf(streamOf(client).getPeerX509Certificate()!);
+export const peerValidity = (client: pg.Client): Validity =>
+  validityOf((client.connection.stream as TLSSocket).getPeerX509Certificate()!);
