@@ -58,12 +58,11 @@ export async function findPingError(engine: Docker): Promise<string | undefined>
   return Promise.race([ping, timeout]);
 }
 
-const listNodeContainers = (engine: Docker, stack: string) =>
-  engine.listContainers({ all: true, filters: { label: [`${labels.stack}=${stack}`, labels.node] } });
-
 /** Whether an Engine has node containers of the stack, running or not. `host`: as in DOCKER_HOST; by default the current one. */
-export const hasNodeContainers = async (stack: string, host?: string): Promise<boolean> =>
-  (await listNodeContainers(engineAt(host, { timeout: 10_000 }), stack)).length > 0;
+export async function hasNodeContainers(stack: string, host?: string): Promise<boolean> {
+  const filters = { label: [`${labels.stack}=${stack}`, labels.node] };
+  return (await engineAt(host, { timeout: 10_000 }).listContainers({ all: true, filters })).length > 0;
+}
 
 /** Whether any host has node containers. In a multi-host cluster, an unreachable host is assumed to have some. */
 export async function anyHostHasNodeContainers({

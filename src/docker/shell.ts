@@ -50,7 +50,7 @@ export class Shell {
 
   /** Runs a bash script with arguments. Throws ContainerNotRunning, also if the container stops midway. */
   async run(script: string, ...args: readonly string[]): Promise<ExecResult> {
-    this.channel ??= this.open();
+    this.channel ??= this.container.open(["bash", "-c", shellProgram]).then((streams) => this.listen(streams));
     const { input, pending } = await this.channel.catch((error) => {
       this.channel = undefined;
       throw error;
@@ -66,10 +66,6 @@ export class Shell {
     if (result === undefined)
       throw new ContainerNotRunning(this.container.name, "the container stopped during a command");
     return result;
-  }
-
-  private async open(): Promise<Channel> {
-    return this.listen(await this.container.open(["bash", "-c", shellProgram]));
   }
 
   private listen({ input, output }: Streams): Channel {

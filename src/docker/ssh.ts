@@ -8,9 +8,9 @@ import { join } from "node:path";
 import { inspect } from "node:util";
 import { until } from "../util/until.ts";
 
-const agents = new Map<string, ReturnType<typeof createSshAgent>>();
+const agents = new Map<string, Agent>();
 
-export function sharedSshAgent(host: string): ReturnType<typeof createSshAgent> {
+export function sharedSshAgent(host: string): Agent {
   const agent = agents.get(host) ?? createSshAgent(host);
   agents.set(host, agent);
   return agent;
@@ -59,13 +59,11 @@ function createSshAgent(address: string): Agent {
   const reset = () => {
     tunnel = undefined;
   };
-  const open = () => {
-    const opening = openTunnel(address, reset);
-    opening.catch(() => setTimeout(reset, retryDelayMs).unref());
-    return opening;
-  };
   const connectThrough = async () => {
-    tunnel ??= open();
+    if (tunnel === undefined) {
+      tunnel = openTunnel(address, reset);
+      tunnel.catch(() => setTimeout(reset, retryDelayMs).unref());
+    }
     return connect(await tunnel);
   };
   // Node's typings omit the asynchronous form of `createConnection`.

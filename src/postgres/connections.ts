@@ -110,7 +110,9 @@ export class Connections implements AsyncDisposable {
 
   /** Runs `work` on a connection that has no session state from earlier use. Throws ServerUnavailable. */
   async use<T>(container: Container, work: (client: pg.Client) => Promise<T>, database = "postgres"): Promise<T> {
-    const idle = this.idleOf(container, database);
+    const key = `${container.name} ${database}`;
+    const idle = this.idle.get(key) ?? [];
+    this.idle.set(key, idle);
     const client = (await this.takeIdle(idle)) ?? (await connect(container, database));
     this.open.add(client);
     if (this.disposed) await this.close(client);
@@ -139,8 +141,7 @@ export class Connections implements AsyncDisposable {
   /** Closes a connection gracefully, or by force after a second. */
   private async close(client: pg.Client): Promise<void> {
     this.open.delete(client);
-    const { stream } = (client as unknown as { connection: { stream: Duplex } }).connection;
-    const timer = setTimeout(() => stream.destroy(), 1_000);
+    const timer = setTimeout(() => client.connection.stream.destroy(), 1_000);
     await client.end().finally(() => clearTimeout(timer));
   }
 
@@ -155,13 +156,6 @@ export class Connections implements AsyncDisposable {
       await this.close(client);
     }
     return undefined;
-  }
-
-  private idleOf({ name }: Container, database: string): pg.Client[] {
-    const key = `${name} ${database}`;
-    const clients = this.idle.get(key) ?? [];
-    this.idle.set(key, clients);
-    return clients;
   }
 }
 

@@ -86,18 +86,10 @@ export async function runConcurrently<T extends readonly unknown[]>(
       });
     },
   };
-  const results = await Promise.allSettled(
-    tasks.map(async (task) => {
-      try {
-        return await task(interruptible);
-      } catch (error) {
-        failure.abort(error); // the signal keeps the first error as its reason
-        throw error;
-      }
-    }),
-  );
+  // The signal keeps the first error as its reason.
+  const results = await Promise.all(tasks.map((task) => task(interruptible).catch((error) => failure.abort(error))));
   signal.throwIfAborted();
-  return results.map((result) => (result as PromiseFulfilledResult<unknown>).value) as unknown as T;
+  return results as unknown as T;
 }
 
 /** Formats an elapsed time: `0.04 s`, `12.0 s`, `3 min 5 s`. */

@@ -127,6 +127,6 @@ frontend metrics
 
 /** The proxy's configuration with a Prometheus endpoint added, which shows the proxy's load and that it is up. */
 export function withMetrics(files: ClusterPlan["files"]): ClusterPlan["files"] {
-  const proxies = Object.entries(files).filter(([path]) => path === "haproxy.cfg");
-  return Object.fromEntries(proxies.map(([path, text]) => [path, text.includes(metrics) ? text : text + metrics]));
+  const text = files["haproxy.cfg"];
+  return text === undefined ? {} : { "haproxy.cfg": text.includes(metrics) ? text : text + metrics };
 }

@@ -32,13 +32,10 @@ export async function reloadContainers(running: readonly ContainerPlan[], change
       // A stopped container reads the files when it starts.
       containers.map((each) => reload(each, changed).catch(ignoreNotRunning)),
     );
-  const { arbiter = [], others = [] } = Object.groupBy(running, ({ role }) =>
-    role === "arbiter" ? "arbiter" : "others",
-  );
-  await reloadAll(others);
+  await reloadAll(running.filter(({ role }) => role !== "arbiter"));
   // Arbiters last: while etcd is down, the primary stays up only if it reaches all other nodes (failsafe mode), so they
   // must already accept each other's certificates.
-  await reloadAll(arbiter);
+  await reloadAll(running.filter(({ role }) => role === "arbiter"));
   if (changed.size > 0) say(`configuration reloaded: ${[...changed].join(", ")}`);
 }
 

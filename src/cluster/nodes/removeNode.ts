@@ -50,9 +50,8 @@ async function switchOverBeforeRemoval(
     return;
   }
   const answer = await requestPatroni(container, "GET", "/cluster");
-  const { scope, members }: { scope?: string; members: readonly Member[] } = answer
-    ? JSON.parse(answer.body)
-    : { members: [] };
+  if (answer === undefined) return;
+  const { scope, members }: { scope?: string; members: readonly Member[] } = JSON.parse(answer.body);
   // A removed subscriber has no node to switch over to, and its data is kept.
   if (nodes.every((node) => node.scope !== scope)) return;
   if (members.find(({ name }) => name === removed)?.role !== "leader") return;

@@ -1,5 +1,4 @@
 import { type Container, ignoreUnreachableHost } from "../../docker/container.ts";
-import { imageNameOf } from "../../docker/images.ts";
 import { describeContainerFailure } from "../../docker/logErrors.ts";
 import type { ClusterPlan } from "../../model/clusterPlan.ts";
 import { Patroni, recloneCommand } from "../../postgres/patroni.ts";
@@ -30,8 +29,8 @@ export async function findStalledUpdate(plan: ClusterPlan, image: string): Promi
 
 /** Undefined if the container is not running. */
 async function runsImage(container: Container, image: string): Promise<boolean | undefined> {
-  if (!(await container.inspect().catch(ignoreUnreachableHost))?.State.Running) return undefined;
-  return (await imageNameOf(container)) === image;
+  const info = await container.inspect().catch(ignoreUnreachableHost);
+  return info?.State.Running ? info.Config.Image === image : undefined;
 }
 
 async function explainStall(plan: ClusterPlan, patroni: Patroni, behind: readonly { name: string; state: string }[]) {
