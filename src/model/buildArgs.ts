@@ -1,5 +1,5 @@
 import type { ClusterSpec } from "./clusterSpec.ts";
-import { bundledExtensions, defaultVersion, versionOf } from "./postgres/versions.ts";
+import { defaultVersion, isBundled, versionOf } from "./postgres/versions.ts";
 
 /** The parts of a spec that determine the cluster's image. */
 export type ImageSpec = Partial<Pick<ClusterSpec, "updated" | "databases" | "postgres" | "serverCertificate">>;
@@ -25,9 +25,6 @@ export function buildArgsOf(spec: ImageSpec) {
     ...(spec.serverCertificate && { SNI: withSni }),
   };
 }
-
-/** Whether an extension is part of every image of this PostgreSQL version. */
-const isBundled = (spec: ImageSpec, extension: string): boolean => bundledExtensions(spec).includes(extension);
 
 /** The package that provides an extension. Debian ships all PostGIS extensions in one package. */
 const packageOf = (extension: string) => (/^(postgis_|address_standardizer)/.test(extension) ? "postgis" : extension);

@@ -1,4 +1,5 @@
 import { parse } from "yaml";
+import type { Declared } from "./change.ts";
 import type { ClusterPlan } from "./clusterPlan.ts";
 import type { ClusterSpec } from "./clusterSpec.ts";
 import { hasTwoSites } from "./sites.ts";
@@ -42,13 +43,7 @@ function describeNodeLoss({ mode, nodes, synchronous }: ClusterSpec): string {
 }
 
 /** Describes from where clients can connect, and with which TLS version. */
-export function describeAccess({
-  spec: { publishAddress, nodes, allow },
-  plan,
-}: {
-  readonly spec: ClusterSpec;
-  readonly plan: ClusterPlan;
-}): string {
+export function describeAccess({ spec: { publishAddress, nodes, allow }, plan }: Declared): string {
   const remote = allow ? `${allow.join(", ")} and the cluster's hosts` : `any network that reaches ${publishAddress}`;
   const from = isLoopback(publishAddress) ? "this machine only" : remote;
   return `clients connect from ${from}, with ${parametersOf(plan, nodes[0]!.name).ssl_min_protocol_version} or newer`;

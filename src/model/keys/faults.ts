@@ -37,7 +37,7 @@ export class Faults {
   throwIfAny(source: string): void {
     if (this.#list.length === 0) return;
     const count = this.#list.length === 1 ? "1 fault" : `${this.#list.length} faults`;
-    const sorted = [...this.#list].sort((a, b) => a.path.localeCompare(b.path, "en", { numeric: true }));
+    const sorted = this.#list.toSorted((a, b) => a.path.localeCompare(b.path, "en", { numeric: true }));
     throw new UserError([`${source}: ${count}; nothing was changed.`, ...sorted.map(formatFault)].join("\n\n"));
   }
 }

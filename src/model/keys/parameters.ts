@@ -1,7 +1,7 @@
 import { commandName } from "../../util/commandLine.ts";
 import type { Mode, Parameters } from "../clusterSpec.ts";
 import { findParameter, knownParameters, type Parameter, type Unit, versionOf } from "../postgres/versions.ts";
-import { isMapping, suggest } from "./faults.ts";
+import { type Fault, isMapping, suggest } from "./faults.ts";
 import type { Section } from "./section.ts";
 
 /** Parameters that a stack config may not set, by name or pattern, with the reason. The first match counts. */
@@ -103,11 +103,7 @@ function includesPublisherStandby(section: ParametersSection, isNodeOverride: bo
   return Array.isArray(nodes) && nodes.some((node) => isMapping(node) && node.follows !== undefined);
 }
 
-interface Refusal {
-  readonly problem: string;
-  readonly allowed: string;
-  readonly remedy?: string | undefined;
-}
+type Refusal = Omit<Fault, "path" | "value">;
 
 interface ValidationContext extends ParametersContext {
   /** Mode logical: whether the parameters apply to a standby that subscribers depend on after a failover. */
@@ -115,7 +111,6 @@ interface ValidationContext extends ParametersContext {
 }
 
 function readParameter(name: string, value: unknown, context: ValidationContext): string | Refusal {
-  const { isNodeOverride } = context;
   const lower = name.toLowerCase();
   const reason = fixed.find(([pattern]) =>
     typeof pattern === "string" ? pattern === lower : pattern.test(lower),
@@ -140,7 +135,7 @@ function readParameter(name: string, value: unknown, context: ValidationContext)
     const settings = `PostgreSQL ${versionOf(context)}`;
     return { problem: `is not a setting of ${settings}`, allowed: `the settings of ${settings}`, remedy };
   }
-  if (isNodeOverride && parameter.name in clusterWideMinimums) {
+  if (context.isNodeOverride && parameter.name in clusterWideMinimums) {
     const problem = "must be the same on every node, since any of them may become the primary";
     return { problem, allowed: "a value in the cluster's `parameters`", remedy: "move it there" };
   }
@@ -188,7 +183,7 @@ function readValue(parameter: Parameter, given: string): string | Refusal {
       enumvals.find((each) => each === (boolean ?? text.toLowerCase())) ?? enumvals.find((each) => each === text);
     return word ?? { problem: "is not one of the values", allowed: enumvals.join(", ") };
   }
-  const units = unit ? ` (units ${unitsOf(unit).join(", ")}; ${unit} if none is given)` : "";
+  const units = unit ? ` (units ${Object.keys(sizesLike(unit)).join(", ")}; ${unit} if none is given)` : "";
   const [minimum, maximum] = [min, max].map((limit) => (unit ? formatNumber(Number(limit), unit) : limit));
   const allowed = `${vartype === "integer" ? "an integer" : "a number"} from ${minimum} to ${maximum}${units}`;
   const number = parseNumber(text, unit);
@@ -206,23 +201,23 @@ const microseconds: Readonly<Record<string, number>> = {
   d: 86_400_000_000,
 };
 
-const unitsOf = (unit: Unit) => Object.keys(unit.endsWith("B") ? bytes : microseconds);
+/** The units that measure the same as `unit`, with their sizes. */
+const sizesLike = (unit: Unit) => (unit.endsWith("B") ? bytes : microseconds);
+const sizeOf = (unit: Unit) => (unit === "8kB" ? 8192 : sizesLike(unit)[unit]!);
 
 /** Converts a value such as `8MB` to a number in `unit`. A bare number is already in `unit`. Undefined if invalid. */
 export function parseNumber(text: string, unit?: Unit): number | undefined {
   const [, digits, given = ""] = /^([-+]?(?:\d+\.?\d*|\.\d+)(?:[eE][-+]?\d+)?) *([a-zA-Z]*)$/.exec(text) ?? [];
-  if (digits === undefined || (given !== "" && unit === undefined)) return undefined;
-  if (given === "" || unit === undefined) return Number(digits);
-  const sizes = unit.endsWith("B") ? bytes : microseconds;
-  const base = unit === "8kB" ? 8192 : sizes[unit]!;
-  const size = sizes[given];
-  return size === undefined ? undefined : (Number(digits) * size) / base;
+  if (digits === undefined) return undefined;
+  if (given === "") return Number(digits);
+  if (unit === undefined) return undefined;
+  const size = sizesLike(unit)[given];
+  return size === undefined ? undefined : (Number(digits) * size) / sizeOf(unit);
 }
 
 /** Formats a number of `unit` in the largest unit that divides it evenly: 2048 kB becomes `2MB`. */
 export function formatNumber(number: number, unit: Unit): string {
-  const sizes = unit.endsWith("B") ? bytes : microseconds;
-  const total = number * (unit === "8kB" ? 8192 : sizes[unit]!);
-  const [name, size] = Object.entries(sizes).findLast(([, size]) => total % size === 0) ?? [];
+  const total = number * sizeOf(unit);
+  const [name, size] = Object.entries(sizesLike(unit)).findLast(([, size]) => total % size === 0) ?? [];
   return number > 0 && name ? `${total / size!}${name}` : String(number);
 }

@@ -15,8 +15,6 @@ export type Values<K extends Keys> = {
 
 /** Stand-ins for a required value that is missing or invalid, by valibot's type name. */
 const placeholders: Readonly<Record<string, unknown>> = { string: "", number: 0 };
-const baseTypeOf = (schema: v.GenericSchema) =>
-  ("pipe" in schema ? (schema.pipe as readonly v.GenericSchema[])[0]! : schema).type;
 
 /** A typed reader for one mapping in a stack file. Invalid values are collected in `faults`, not thrown. */
 export class Section<K extends Keys = Keys> {
@@ -96,7 +94,7 @@ export class Section<K extends Keys = Keys> {
   values(): Values<K> {
     const entries = Object.entries(this.#keys).flatMap(([name, { schema, required }]) => {
       if (schema === undefined) return [];
-      const value = required ? this.required(name, placeholders[baseTypeOf(schema)] as never) : this.read(name);
+      const value = required ? this.required(name, placeholders[schema.type] as never) : this.read(name);
       return value === undefined ? [] : [[name, value]];
     });
     return Object.fromEntries(entries);
@@ -114,11 +112,8 @@ export class Section<K extends Keys = Keys> {
     if (Array.isArray(value) && value.length > 0) {
       return value.map((entry, index) => new Section(this.faults, entry ?? "", keys, `${this.at(name)}[${index}]`));
     }
-    this.refuse(
-      name,
-      value === undefined ? "is missing" : Array.isArray(value) ? "is empty" : "is not a list",
-      allowed,
-    );
+    const problem = value === undefined ? "is missing" : Array.isArray(value) ? "is empty" : "is not a list";
+    this.refuse(name, problem, allowed);
     return [];
   }
 }

@@ -56,7 +56,9 @@ export const versionOfNode = (cluster: Versioned, { postgres = versionOf(cluster
 export const otherVersionOf = ({ nodes }: { readonly nodes: readonly Versioned[] }): number | undefined =>
   nodes.find(({ postgres }) => postgres !== undefined)?.postgres;
 
-export const bundledExtensions = (spec: Versioned): readonly string[] => catalogues[versionOf(spec)]!.extensions;
+/** Whether an extension is part of every image of this PostgreSQL version. */
+export const isBundled = (spec: Versioned, extension: string): boolean =>
+  catalogues[versionOf(spec)]!.extensions.includes(extension);
 
 export const knownParameters = (spec: Versioned): readonly Parameter[] => catalogues[versionOf(spec)]!.parameters;
 
