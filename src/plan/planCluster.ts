@@ -33,15 +33,11 @@ export function planCluster(spec: ClusterSpec): ClusterPlan {
     ...features.flatMap((each) => each.containers?.(spec) ?? []),
   ];
   const at: AddressResolver = (name, service) => serviceAddress(hosts, containerPlanOf({ containers }, name), service);
-  const scopes = [...new Set(nodes.map(({ scope }) => scope))].map((name) => {
+  const scopes = [...Map.groupBy(nodes, ({ scope }) => scope)].map(([name, members]) => {
     const stanza = stanzaOf(spec, name);
-    const members = nodes.filter(({ scope }) => scope === name).map((node) => node.name);
     const follows = upstreamScopeOf(spec, name);
-    const settings = renderSettings(
-      withVersionDefaults(specForScope(spec, name), nodes.find(({ scope }) => scope === name)!),
-      stanza,
-    );
-    return { name, nodes: members, stanza, settings, ...(follows && { follows }) };
+    const settings = renderSettings(withVersionDefaults(specForScope(spec, name), members[0]!), stanza);
+    return { name, nodes: members.map((node) => node.name), stanza, settings, ...(follows && { follows }) };
   });
   const files = renderCoreFiles(spec, nodes, arbiters, listeners, at);
   const plan: ClusterPlan = {
@@ -83,35 +79,24 @@ function renderCoreFiles(
   listeners: readonly Listener[],
   at: AddressResolver,
 ): Record<string, string> {
-  const names = arbiters.map(({ name }) => name);
+  const etcdAddress = ({ name }: ContainerPlan) => at(name, "etcd");
   const nearestFirst = (node: NodeSpec) =>
     onSameSite(spec, node, arbiters)
       .toSorted((a, b) => Number(b.host === node.host) - Number(a.host === node.host))
-      .map(({ name }) => at(name, "etcd"));
-  const renderMember = (arbiter: ContainerPlan) =>
-    renderEtcdMember(
-      arbiter.name,
-      onSameSite(spec, arbiter, arbiters).map(({ name }) => name),
-      at,
-    );
+      .map(etcdAddress);
+  const renderMember = (arbiter: ContainerPlan) => {
+    const members = onSameSite(spec, arbiter, arbiters).map(({ name }) => name);
+    return renderEtcdMember(arbiter.name, members, at);
+  };
+  const nodeFiles = spec.nodes.map((node, index) => {
+    const { scope } = nodes[index]!;
+    const etcd = isMultiHost(spec) ? nearestFirst(node) : undefined;
+    return [`${node.name}/node.yml`, renderNode(node, scope, stanzaOf(spec, scope), at, etcd)];
+  });
+  const logins = features.flatMap((each) => each.logins?.(spec) ?? []);
   return {
-    "patroni.yml": renderPatroni(
-      spec,
-      names.map((name) => at(name, "etcd")),
-      features.flatMap((each) => each.logins?.(spec) ?? []),
-    ),
-    ...Object.fromEntries(
-      spec.nodes.map((node, index) => [
-        `${node.name}/node.yml`,
-        renderNode(
-          node,
-          nodes[index]!.scope,
-          stanzaOf(spec, nodes[index]!.scope),
-          at,
-          isMultiHost(spec) ? nearestFirst(node) : undefined,
-        ),
-      ]),
-    ),
+    "patroni.yml": renderPatroni(spec, arbiters.map(etcdAddress), logins),
+    ...Object.fromEntries(nodeFiles),
     "members.json": renderMembers(nodes),
     ...(isMultiHost(spec)
       ? Object.fromEntries(arbiters.map((each) => [`${each.name}/etcd.yml`, renderMember(each)]))

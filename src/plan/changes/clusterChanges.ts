@@ -1,8 +1,8 @@
 import { howToMoveData } from "../../cluster/nodes/dataFolder.ts";
-import { isMultiHost } from "../../model/addresses.ts";
+import { findHost, isMultiHost } from "../../model/addresses.ts";
 import { buildArgsOf } from "../../model/buildArgs.ts";
 import { type Change, change, difference, markAccessLoss } from "../../model/change.ts";
-import { type ClusterSpec, type HostSpec, projectName } from "../../model/clusterSpec.ts";
+import { type ClusterSpec, projectName } from "../../model/clusterSpec.ts";
 import { describeDurability, isLoopback, toleratedNodeLosses } from "../../model/guarantees.ts";
 import { formatNumber } from "../../model/keys/parameters.ts";
 import { versionOf, versionOfNode } from "../../model/postgres/versions.ts";
@@ -37,54 +37,48 @@ export function membershipChanges(old: ClusterSpec, spec: ClusterSpec, kept: rea
 
 /** The changes to the container of a node that both specs have. */
 export function containerChanges(old: ClusterSpec, spec: ClusterSpec, name: string): readonly Change[] {
-  const [before, after] = [old, spec].map(({ nodes }) => nodes.find((node) => node.name === name)!);
-  const [was, is] = [before, after].map((node) => node!.resources);
+  const before = old.nodes.find((node) => node.name === name)!;
+  const after = spec.nodes.find((node) => node.name === name)!;
+  const [was, is] = [before.resources, after.resources];
   // A change of the cluster's version is reported once, by `clusterChanges`.
   const versions =
     versionOf(old) === versionOf(spec)
-      ? difference("postgres", versionOfNode(old, before!), versionOfNode(spec, after!))
+      ? difference("postgres", versionOfNode(old, before), versionOfNode(spec, after))
       : [];
-  const moved = isMultiHost(old) && isMultiHost(spec) ? difference("host", before!.host, after!.host) : [];
+  const moved = isMultiHost(old) && isMultiHost(spec) ? difference("host", before.host, after.host) : [];
+  const folders = moved.length > 0 ? [] : difference("storage.folder", before.dataFolder, after.dataFolder);
   return [
     ...change("refused", versions, [name], versionChangeWarning),
-    ...change(
-      "refused",
-      moved.length > 0 ? [] : difference("storage.folder", before!.dataFolder, after!.dataFolder),
-      [name],
-      howToMoveData,
-    ),
-    ...change("clone", moved, [name], moved.length > 0 && `its old data volume stays on host ${before!.host}`),
-    ...change("replace", difference("shmSize", formatSize(was!.shmSize), formatSize(is!.shmSize)), [name]),
-    ...change("inPlace", difference("memory", formatSize(was!.memory), formatSize(is!.memory)), [name]),
-    ...change("inPlace", difference("cpus", was!.cpus, is!.cpus), [name]),
+    ...change("refused", folders, [name], howToMoveData),
+    ...change("clone", moved, [name], `its old data volume stays on host ${before.host}`),
+    ...change("replace", difference("shmSize", formatSize(was.shmSize), formatSize(is.shmSize)), [name]),
+    ...change("inPlace", difference("memory", formatSize(was.memory), formatSize(is.memory)), [name]),
+    ...change("inPlace", difference("cpus", was.cpus, is.cpus), [name]),
   ];
 }
 
 const formatSize = (bytes: number | undefined) => bytes && formatNumber(bytes, "B");
 
+const newConnectionString = "clients need the new connection string";
+
 function hostChanges({ hosts: old, ...was }: ClusterSpec, { hosts, ...is }: ClusterSpec): readonly Change[] {
   if (!isMultiHost({ hosts: old }) || !isMultiHost({ hosts })) {
     const namesIn = (all: ClusterSpec["hosts"]) => all.map(({ name = "the current Docker Engine" }) => name).join(", ");
-    return change(
-      "network",
-      difference("hosts", namesIn(old), namesIn(hosts)),
-      [],
-      "clients need the new connection string",
-    );
+    return change("network", difference("hosts", namesIn(old), namesIn(hosts)), [], newConnectionString);
   }
-  const names = [...new Set([...old, ...hosts].map(({ name }) => name))];
-  const find = (all: readonly HostSpec[], name = "") => all.find((each) => each.name === name);
-  const edits = names.flatMap((name) => {
-    if (!find(old, name)) return [`host ${name} is new`];
-    return find(hosts, name) ? [] : [`host ${name} is removed`];
-  });
-  const moved = hosts.filter(({ name, address }) => (find(old, name)?.address ?? address) !== address);
-  const addresses = moved.flatMap(({ name, address }) => difference(`host ${name}`, find(old, name)!.address, address));
+  const edits = [
+    ...old.filter(({ name }) => !findHost(hosts, name)).map(({ name }) => `host ${name} is removed`),
+    ...hosts.filter(({ name }) => !findHost(old, name)).map(({ name }) => `host ${name} is new`),
+  ];
+  const moved = hosts.filter(({ name, address }) => (findHost(old, name)?.address ?? address) !== address);
+  const addresses = moved.flatMap(({ name, address }) =>
+    difference(`host ${name}`, findHost(old, name)!.address, address),
+  );
   const movedNodes = is.nodes.filter(({ host }) => moved.some(({ name }) => name === host)).map(({ name }) => name);
   const ports = difference("internalPorts", was.internalPorts, is.internalPorts);
   return [
     ...change("reload", edits),
-    ...markAccessLoss(change("proxy", addresses, [], "clients need the new connection string")),
+    ...markAccessLoss(change("proxy", addresses, [], newConnectionString)),
     ...(movedNodes.length > 0 ? change("replace", addresses, movedNodes) : []),
     ...change("network", ports, [], "the hosts' firewalls must allow the new ports"),
   ];
@@ -92,35 +86,37 @@ function hostChanges({ hosts: old, ...was }: ClusterSpec, { hosts, ...is }: Clus
 
 /** The changes to the keys that apply to the whole cluster, except for `parameters` and the keys of features. */
 export function clusterChanges(old: ClusterSpec, spec: ClusterSpec): readonly Change[] {
-  const edited = (name: string, get: (spec: ClusterSpec) => unknown) => difference(name, get(old), get(spec));
   const synchronous =
     old.mode === spec.mode
       ? [
-          ...edited("synchronous.number", ({ synchronous }) => synchronous?.number),
-          ...edited("synchronous.dataDurability", ({ synchronous }) => synchronous?.dataDurability),
+          ...difference("synchronous.number", old.synchronous?.number, spec.synchronous?.number),
+          ...difference(
+            "synchronous.dataDurability",
+            old.synchronous?.dataDurability,
+            spec.synchronous?.dataDurability,
+          ),
         ]
-      : edited("mode", ({ mode }) => mode);
+      : difference("mode", old.mode, spec.mode);
   const isLessDurable = toleratedNodeLosses(spec) < toleratedNodeLosses(old);
   // If the key is removed, the network keeps its current subnet.
-  const subnet = spec.subnet ? edited("subnet", ({ subnet }) => subnet) : [];
+  const subnet = spec.subnet ? difference("subnet", old.subnet, spec.subnet) : [];
+  const maxRate = difference(
+    "baseBackup.maxRate",
+    formatSize(old.baseBackupMaxRate),
+    formatSize(spec.baseBackupMaxRate),
+  );
   return [
     ...hostChanges(old, spec),
     ...change("reload", difference("dnsName", old.dnsName, spec.dnsName)),
     ...change("network", subnet),
-    ...change("refused", edited("postgres", versionOf), [], versionChangeWarning),
+    ...change("refused", difference("postgres", versionOf(old), versionOf(spec)), [], versionChangeWarning),
     ...imageChanges(old, spec),
     ...endpointChanges(old, spec),
     ...change("reload", synchronous, [], isLessDurable && `from now on: ${describeDurability(spec)}`),
     ...databaseNameChanges(old, spec),
     ...rotationChanges(old, spec),
-    ...change(
-      "inPlace",
-      edited("restart", ({ restart }) => restart),
-    ),
-    ...change(
-      "inPlace",
-      edited("baseBackup.maxRate", ({ baseBackupMaxRate }) => formatSize(baseBackupMaxRate)),
-    ),
+    ...change("inPlace", difference("restart", old.restart, spec.restart)),
+    ...change("inPlace", maxRate),
   ];
 }
 
@@ -129,10 +125,9 @@ export function clusterChanges(old: ClusterSpec, spec: ClusterSpec): readonly Ch
  * secrets no longer exist, so `up` would create new ones that no client has.
  */
 function rotationChanges(old: ClusterSpec, spec: ClusterSpec): readonly Change[] {
-  const edited = (name: string, get: (spec: ClusterSpec) => unknown) => difference(name, get(old), get(spec));
   const [was, is] = [old.rotation, spec.rotation];
-  const passwords = edited("rotation.passwords", ({ rotation }) => rotation.passwords);
-  const ca = edited("rotation.ca", ({ rotation }) => rotation.ca);
+  const passwords = difference("rotation.passwords", was.passwords, is.passwords);
+  const ca = difference("rotation.ca", was.ca, is.ca);
   const lowered = [...(is.passwords < was.passwords ? passwords : []), ...(is.ca <= was.retiredCa ? ca : [])];
   if (lowered.length > 0) {
     const currentCounters = Object.entries(was).map(([key, number]) => `${key}: ${number}`);
@@ -140,14 +135,14 @@ function rotationChanges(old: ClusterSpec, spec: ClusterSpec): readonly Change[]
     return change("refused", lowered, [], danger);
   }
   const certificates = [
-    ...edited("rotation.certificates", ({ rotation }) => rotation.certificates),
+    ...difference("rotation.certificates", was.certificates, is.certificates),
     ...ca,
-    ...edited("rotation.retiredCa", ({ rotation }) => rotation.retiredCa),
-    ...edited("certificates.days", ({ certificates }) => certificates.days),
-    ...edited("certificates.caDays", ({ certificates }) => certificates.caDays),
+    ...difference("rotation.retiredCa", was.retiredCa, is.retiredCa),
+    ...difference("certificates.days", old.certificates.days, spec.certificates.days),
+    ...difference("certificates.caDays", old.certificates.caDays, spec.certificates.caDays),
   ];
   return [
-    ...change("reload", passwords, [], "clients need the new connection string"),
+    ...change("reload", passwords, [], newConnectionString),
     ...change("reload", certificates, [], is.retiredCa > was.retiredCa && "clients need the new ca.crt"),
   ];
 }
@@ -181,12 +176,8 @@ function endpointChanges(old: ClusterSpec, spec: ClusterSpec): readonly Change[]
     !isLoopback(is) &&
     `${spec.allow ? "the machines in `allow`" : "other machines"} can reach the database, bypassing host firewalls`;
   const closed = !isLoopback(was) && isLoopback(is) && "other machines can no longer reach the database";
-  const changes = change(
-    "proxy",
-    [...difference("publishAddress", was, is), ...ports],
-    [],
-    opened || closed || "clients need the new connection string",
-  );
+  const edits = [...difference("publishAddress", was, is), ...ports];
+  const changes = change("proxy", edits, [], opened || closed || newConnectionString);
   // 0.0.0.0 includes the address that clients already use.
   return ports.length === 0 && is === "0.0.0.0" ? changes : markAccessLoss(changes);
 }

@@ -108,12 +108,10 @@ export function removeNodes(stack: string, original: string, names: readonly str
   return (items as YAMLMap[]).reduceRight((result, item) => {
     const [from, to] = item.range!;
     if (!names.includes(String(item.get("name")))) return result;
-    if (!flow)
-      return replaceRange(
-        result,
-        [result.lastIndexOf("\n", result.lastIndexOf("-", from - 1)), endOfLine(result, item)],
-        "",
-      );
+    if (!flow) {
+      const dash = result.lastIndexOf("-", from - 1);
+      return replaceRange(result, [result.lastIndexOf("\n", dash), endOfLine(result, item)], "");
+    }
     const [after = ""] = /^\s*,\s*/.exec(result.slice(to)) ?? [];
     const [before = ""] = (after === "" && /,\s*$/.exec(result.slice(0, from))) || [];
     return replaceRange(result, [from - before.length, to + after.length], "");

@@ -62,8 +62,8 @@ function migratePorts(config: Record<string, unknown>, primary: unknown): readon
     subset.flatMap((node) => (isMapping(node) && node.port !== undefined ? [node.port] : []));
   const [port] = portsOf(nodes.filter(isPrimary));
   const others = portsOf(nodes.filter((node) => !isPrimary(node)));
-  if (port === undefined && (config.mode === "logical" || others.length === 0)) return [];
   const logical = config.mode === "logical";
+  if (port === undefined && (logical || others.length === 0)) return [];
   config.port ??= port;
   // Subscribers keep their own ports, so in mode logical `readOnlyPort` must be a new one.
   config.readOnlyPort ??= logical ? Math.max(...[port, ...others].map(Number)) + 1 : others[0];

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { parseDocument, type ScalarTag, visit } from "yaml";
 import { type ClusterSpec, projectName, stackConfigPath } from "../../model/clusterSpec.ts";
 import { isMapping } from "../../model/keys/faults.ts";
+import { ifFileExists } from "../../util/project.ts";
 import { UserError } from "../../util/userError.ts";
 import { type RawStack, validateSpec } from "./validate.ts";
 
@@ -18,11 +19,8 @@ export async function loadSpecFromFile(projectDirectory: string, stack: string):
 /** @throws UserError if the stack file is missing, or is not UTF-8 and would be garbled by reading it as such. */
 export function readStackFile(projectDirectory: string, stack: string): string {
   const path = stackConfigPath(stack);
-  let bytes: Buffer;
-  try {
-    bytes = readFileSync(join(projectDirectory, path));
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
+  const bytes = ifFileExists(() => readFileSync(join(projectDirectory, path)));
+  if (bytes === undefined) {
     throw new UserError(`There is no stack ${stack}: ${path} does not exist. Each stack has its file in configs/.`);
   }
   if (isUtf8(bytes) && !bytes.includes(0)) return bytes.toString();

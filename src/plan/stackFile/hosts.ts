@@ -26,14 +26,14 @@ export function readHosts(root: Section<typeof keys>, publishAddress: string): r
     };
   });
   if (hasSites) refuseInvalidSites(root, hosts);
-  else if (hosts.length === 2 || hosts.length === 1) {
+  else if (hosts.length === 1) {
+    root.refuse("hosts", "has only one", "three or more", "remove `hosts`, and set DOCKER_HOST");
+  } else if (hosts.length === 2) {
     root.refuse(
       "hosts",
-      hosts.length === 2 ? "has only two: in a network partition, neither would have a majority" : "has only one",
+      "has only two: in a network partition, neither would have a majority",
       "three or more",
-      hosts.length === 2
-        ? "add a small third host without a node, as an arbiter; or give each host a `site` of its own"
-        : "remove `hosts`, and set DOCKER_HOST",
+      "add a small third host without a node, as an arbiter; or give each host a `site` of its own",
     );
   }
   return hosts;

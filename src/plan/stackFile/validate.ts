@@ -47,7 +47,7 @@ export function validateSpec(
   { stack, config: given, secure, source = stackConfigPath(stack) }: RawStack,
   note: (line: string) => void = () => {},
 ): ClusterSpec {
-  const faults = new Faults(secure.filter((key) => !secretKeys.some((secret) => secret === key)));
+  const faults = new Faults(secure.filter((key) => !secretKeys.includes(key)));
   // An empty value counts as absent: Pulumi.yaml must give every key a default.
   const nonEmpty = Object.entries(given).filter(([, value]) => !isEmpty(value));
   const { config, notes } = migrateFormat0Keys(expandDottedKeys(Object.fromEntries(nonEmpty), configKeys));
@@ -223,7 +223,7 @@ function nodeNameSchema(stack: string) {
 function readResources(
   given: Section<typeof keys.resources.keys>,
   derivesShmSize: boolean,
-  inherited: ResourcesSpec | undefined = undefined,
+  inherited?: ResourcesSpec,
 ): ResourcesSpec {
   const cpus = given.read("cpus") ?? inherited?.cpus;
   const memory = inherited ? given.readOr("memory", inherited.memory) : given.read("memory");

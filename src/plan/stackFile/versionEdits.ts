@@ -34,14 +34,8 @@ export function withUpgradeNodes(stack: string, text: string, version: number, t
 /** Removes the nodes whose version differs from the cluster's, and the key `postgres` of the remaining nodes. */
 export function withoutOtherVersionNodes(stack: string, text: string): string {
   const others = specFromText(stack, text).nodes.filter(({ postgres }) => postgres !== undefined);
-  return removeNodeVersions(
-    stack,
-    removeNodes(
-      stack,
-      text,
-      others.map(({ name }) => name),
-    ),
-  );
+  const names = others.map(({ name }) => name);
+  return removeNodeVersions(stack, removeNodes(stack, text, names));
 }
 
 /** Names for the added nodes. Numbered names continue (`pg-4` after `pg-3`); others get a suffix (`north-v18`). */
