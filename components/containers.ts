@@ -22,16 +22,14 @@ type Volume = { readonly name: pulumi.Input<string> };
 
 /** The labels are few and constant, because a changed label replaces a container. */
 export function dockerLabels(stack: string, node?: string): { label: string; value: string }[] {
-  const declared: [string, string][] = [
-    ...Object.entries(stackLabels(stack)),
-    ...(node ? [[labels.node, node] as [string, string]] : []),
-  ];
-  return declared.map(([label, value]) => ({ label, value }));
+  const declared = { ...stackLabels(stack), ...(node && { [labels.node]: node }) };
+  return Object.entries(declared).map(([label, value]) => ({ label, value }));
 }
 
 /** One PostgreSQL instance, run by Patroni. */
 function nodeArgs({ resources }: NodePlan): Partial<docker.ContainerArgs> {
   const memory = megabytes(resources.memory);
+  const tests = ["CMD", "pg_isready", "--quiet", `--host=${paths.socketDirectory}`];
   return {
     shmSize: megabytes(resources.shmSize),
     memory,
@@ -41,7 +39,7 @@ function nodeArgs({ resources }: NodePlan): Partial<docker.ContainerArgs> {
     // `cpus` argument would replace the container.
     cpuPeriod: cpuPeriodMicroseconds,
     ...(resources.cpus !== undefined && { cpuQuota: Math.round(resources.cpus * cpuPeriodMicroseconds) }),
-    healthcheck: healthcheck(["pg_isready", "--quiet", `--host=${paths.socketDirectory}`]),
+    healthcheck: { tests, interval: "30s", timeout: "5s", retries: 3, startPeriod: "1m0s" },
   };
 }
 
@@ -106,8 +104,4 @@ function volumeMounts({ volumes }: CommonInputs, { name, role, keeps, folder, in
     ...(keeps ? [{ volumeName: volumes.own[name]!.name, containerPath: keeps.path }] : []),
     ...(folder ? [{ hostPath: folder.host, containerPath: folder.path }] : []),
   ];
-}
-
-function healthcheck(command: readonly string[]) {
-  return { tests: ["CMD", ...command], interval: "30s", timeout: "5s", retries: 3, startPeriod: "1m0s" };
 }

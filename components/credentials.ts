@@ -9,7 +9,7 @@ import type { ClusterContext } from "./context.ts";
 /** Waits for preflight: secrets that a refused `up` left in the state would look like those of the running cluster. */
 export function createCredentials({ spec, prefix, childOptions, driftSummary }: ClusterContext): Credentials {
   const dependsOn = driftSummary.apply((): pulumi.Resource[] => []);
-  return new Credentials(`${prefix}credentials`, spec, { ...childOptions, dependsOn }, prefix);
+  return new Credentials(prefix, spec, { ...childOptions, dependsOn });
 }
 
 /** All clients accept this key type, and it is compatible with SCRAM channel binding. */
@@ -36,11 +36,11 @@ export class Credentials extends pulumi.ComponentResource {
   readonly certificate: pulumi.Output<string>;
   private readonly prefix: string;
 
-  /** `prefix` is prepended to the names of child resources. */
-  constructor(name: string, spec: ClusterSpec, options: pulumi.ComponentResourceOptions, prefix = "") {
-    super("postgres-cluster:index:Credentials", name, {}, options);
+  /** `prefix` is prepended to the names of this resource and its children. */
+  constructor(prefix: string, spec: ClusterSpec, options: pulumi.ComponentResourceOptions) {
+    super("postgres-cluster:index:Credentials", `${prefix}credentials`, {}, options);
     this.prefix = prefix;
-    const { rotation, certificates, publishAddress, hosts = [], dnsName } = spec;
+    const { rotation, certificates, publishAddress, hosts, dnsName } = spec;
     const addresses = hosts.map(({ address }) => address);
     this.passwords = {
       owner: this.createPassword("owner", rotation.passwords),
@@ -130,5 +130,5 @@ interface Ca {
  */
 function reachableAddresses(publishAddress: string): string[] {
   const wildcard = publishAddress === "0.0.0.0" || publishAddress === "::";
-  return [...new Set(wildcard ? ["127.0.0.1", "::1"] : ["127.0.0.1", publishAddress])];
+  return ["127.0.0.1", wildcard ? "::1" : publishAddress];
 }

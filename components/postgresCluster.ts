@@ -70,7 +70,7 @@ export class PostgresCluster extends pulumi.ComponentResource {
 /** The outputs for a user's unit test. Contacts no Docker Engine, so a real cluster of the same name is not affected. */
 function mockOutputs(parent: pulumi.Resource, { spec, prefix }: Declaration): Outputs {
   const plan = planCluster(spec);
-  const credentials = new Credentials(`${prefix}credentials`, spec, { parent }, prefix);
+  const credentials = new Credentials(prefix, spec, { parent });
   const cluster = { plan, spec, previewLines: pulumi.output<readonly string[]>([]) };
   return buildOutputs(cluster, credentials, pulumi.output(plan.network), pulumi.output(""));
 }
