@@ -117,8 +117,13 @@ export class Witness implements AsyncDisposable {
       },
       witness.stopClients.signal,
     );
-    await witness.awaitAcknowledgement(30_000);
-    return witness;
+    try {
+      await witness.awaitAcknowledgement(30_000);
+      return witness;
+    } catch (error) {
+      await witness[Symbol.asyncDispose](); // or its clients would keep the process running
+      throw error;
+    }
   }
 
   /** Milliseconds since the witness started. */

@@ -3,8 +3,10 @@ import pg from "pg";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { DrillResult } from "../../../src/operations/drill/drill.ts";
 import type { ScenarioName } from "../../../src/operations/drill/scenarioNames.ts";
+import { Witness } from "../../../src/operations/drill/witness.ts";
 import { startCluster, type TestCluster } from "../../support/cluster.ts";
 import { awaitPrimary, awaitStandby } from "../../support/nodes.ts";
+import { query } from "../../support/query.ts";
 import { until } from "../../support/until.ts";
 
 /** The scenarios of `drill`, and other failures of a primary or of etcd. */
@@ -28,6 +30,16 @@ afterAll(() => cluster?.[Symbol.asyncDispose]());
 test.for(["restart", "postmaster", "stop"] as const)("ending the primary by %s loses nothing", async (scenario) => {
   const { account } = await drill(scenario);
   expect(account.lost).toEqual([]);
+});
+
+test("a drill whose clients cannot connect stops them, and drops its table", async () => {
+  const connectionString = await cluster.connectionString();
+  const writersConnectionString = connectionString.replace("/app?", "/missing?");
+  await expect(Witness.start({ connectionString, writersConnectionString, clients: 1 })).rejects.toThrow(
+    /No row was acknowledged for 30 s/,
+  );
+  const tables = "select tablename from pg_tables where starts_with(tablename, 'postgres_cluster_witness_')";
+  expect(await query(connectionString, tables)).toEqual([]);
 });
 
 test("a frozen primary gets no write after it resumes", async () => {
