@@ -15,21 +15,17 @@ export async function dryRunChanges(
   changes: (client: Client) => Promise<void>,
 ): Promise<void> {
   const image = (await container.inspect())!.Image;
-  const schema = container.run([
-    "bash",
-    "-c",
-    `set -euo pipefail; ${enterTempDir}\n${dumpSchemaScript}`,
-    "dump",
-    database,
-  ]);
   const limits = nodes.find((node) => node.container === container.name)!.resources;
   await using job = await JobContainer.start({ stack, purpose: "schema", image, limits }, container.engine);
-  await job.container.run(["sh", "-c", startServerScript]);
+  const [schema] = await Promise.all([
+    container.run(["bash", "-c", `set -euo pipefail; ${enterTempDir}\n${dumpSchemaScript}`, "dump", database]),
+    job.container.run(["sh", "-c", startServerScript]),
+  ]);
   await withConnection(job.container, async (client) => {
     await createMissingRoles(client, await listRoles(publisher));
     await client.query(`create database "${database}" owner "${owner}"`);
   });
-  await job.container.run(["psql", "-Xq1", "-v", "ON_ERROR_STOP=1", "-d", database, "-o", "/dev/null"], await schema);
+  await job.container.run(["psql", "-Xq1", "-v", "ON_ERROR_STOP=1", "-d", database, "-o", "/dev/null"], schema);
   const work = async (client: Client) => {
     await installLogicalSchema(client, owner);
     await client.query("begin");

@@ -1,4 +1,6 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { dryRunChanges } from "../../../src/features/logical/dryRun.ts";
+import { withConnection } from "../../../src/postgres/connections.ts";
 import { LogicalStack } from "../../support/logical.ts";
 import { until } from "../../support/until.ts";
 
@@ -221,4 +223,11 @@ test("triggers that a schema file fires run with the owner's privileges and sear
   expect(await stack.onPublisher("select who from shop.seen")).toEqual([{ who: "app" }]);
   expect(await stack.onSubscriber("select id from shop.guests")).toEqual([{ id: 1 }]);
   expect(await stack.faults()).toEqual([]);
+});
+
+test("a dry run whose schema dump fails at once reports pg_dump's error, and causes no unhandled rejection", async () => {
+  const container = stack.cluster.container("pg-1");
+  const plan = { ...stack.cluster.plan, database: "missing" };
+  const dryRun = withConnection(container, (client) => dryRunChanges(plan, client, container, async () => {}));
+  await expect(dryRun).rejects.toThrow(/pg_dump: .*"missing" does not exist/);
 });
