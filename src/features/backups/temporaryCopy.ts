@@ -52,12 +52,12 @@ export async function restoreTemporaryCopy(
   );
   const { container } = job;
   const config = `${paths.config}/backup`;
-  const files = await backupContainer.run(["sh", "-c", `tar -C ${config} --exclude=servers.conf -c . | base64`]);
-  await container.run(
-    ["sh", "-c", `mkdir ${config} && base64 -d | tar -C ${config} -x && ln -s ${config} "$PGBACKREST_CONFIG_PATH"`],
-    files,
-  );
   try {
+    const files = await backupContainer.run(["sh", "-c", `tar -C ${config} --exclude=servers.conf -c . | base64`]);
+    await container.run(
+      ["sh", "-c", `mkdir ${config} && base64 -d | tar -C ${config} -x && ln -s ${config} "$PGBACKREST_CONFIG_PATH"`],
+      files,
+    );
     await runRestore(container, [scope.stanza, paths.data, ...recovery], report);
     await job.run(["rm", "-r", config]);
     return job;
