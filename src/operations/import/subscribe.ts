@@ -16,8 +16,13 @@ import { asSuperuser, findUnfinishedCopy, importerRole, openForWrites, queryTarg
 /** The same in every target database: subscription names are per database. */
 const subscriptionName = "postgres_cluster_import";
 
-/** Holds the TLS files that the source's URL names, on every node, so that replication survives a failover. */
-const tlsFolder = "/var/lib/postgresql";
+/** The TLS files that the source's URL names are stored on every node, so that replication survives a failover. */
+const tlsPrefix = "/var/lib/postgresql/import.";
+
+/** Each database has its own files, since several may be imported at the same time. */
+const tlsPath = ({ database }: Target, key: string): string => `${tlsPrefix}${encodeURIComponent(database)}.${key}`;
+
+const tlsParameters = (source: Conninfo) => Object.entries(source).filter(([, value]) => value.startsWith(tlsPrefix));
 
 /**
  * Creates the subscription before anything is created on the source: however this run ends, the next run and `--abandon` can find
@@ -30,7 +35,7 @@ export async function createDisabledSubscription(
   fromNodes: Conninfo,
 ): Promise<void> {
   const name = replicationName(target);
-  const paths = Object.fromEntries(Object.keys(files).map((key) => [key, `${tlsFolder}/import.${key}`]));
+  const paths = Object.fromEntries(Object.keys(files).map((key) => [key, tlsPath(target, key)]));
   for (const node of target.nodes)
     for (const [key, path] of Object.entries(paths))
       await node.run(["sh", "-c", 'umask 077; cat > "$1"', "sh", path], files[key]);
@@ -93,8 +98,9 @@ export async function listSubscribedDatabases(client: pg.Client): Promise<string
 
 /** Defines the `source` service from the subscription's connection parameters. The TLS files that they name are read from the primary. */
 export async function defineSubscribedSource(tools: ClientTools, target: Target, source: Conninfo): Promise<void> {
-  const tlsParameters = Object.entries(source).filter(([, value]) => value.startsWith(`${tlsFolder}/import.`));
-  const texts = tlsParameters.map(async ([key, path]) => [key, await target.container.run(["cat", path])] as const);
+  const texts = tlsParameters(source).map(
+    async ([key, path]) => [key, await target.container.run(["cat", path])] as const,
+  );
   await defineSource(tools, source, Object.fromEntries(await Promise.all(texts)));
 }
 
@@ -156,8 +162,8 @@ export async function removeFromTarget(target: Target): Promise<void> {
   await stopRelay(target);
   if ((await findUnfinishedCopy(target)) === undefined) await openForWrites(target);
   if (subscription) await asSuperuser(target, (client) => dropSubscription(client, subscriptionName));
-  if (Object.values(subscription?.source ?? {}).some((value) => value.startsWith(`${tlsFolder}/import.`)))
-    for (const node of target.nodes) await node.run(["sh", "-c", `rm -f ${tlsFolder}/import.*`]);
+  const files = tlsParameters(subscription?.source ?? {}).map(([, path]) => path);
+  if (files.length > 0) for (const node of target.nodes) await node.run(["rm", "-f", ...files]);
 }
 
 /** Stops applying changes; the slot retains them. This commit waits for the standbys, so they have all that was applied. */

@@ -215,6 +215,29 @@ test("an online migration whose replication has stalled is a fault, and --abando
   expect(await fault()).toBeUndefined();
 });
 
+test("an online migration keeps its TLS files when the migration into another database ends", async () => {
+  const client = await oldServer.connect();
+  await client.query("create database twins");
+  await client.end();
+  await oldServer.container.run([
+    "psql",
+    "-qU",
+    "shop",
+    "-d",
+    "twins",
+    "-c",
+    "create table notes (id int primary key)",
+  ]);
+  const from = (await enableTls(oldServer)).replace("/shop?", "/twins?");
+  for (const database of ["one", "two"]) await cluster.run("import", "--from", from, "--into", database, "--follow");
+  await cluster.run("import", "--into", "one", "--abandon");
+  await oldServer.container.run(["psql", "-qU", "shop", "-d", "twins", "-c", "insert into notes values (1)"]);
+  await cluster.run("import", "--into", "two", "--finish");
+  expect(await queryIn("two", "select id from notes")).toEqual([{ id: 1 }]);
+  for (const node of ["pg-1", "pg-2"])
+    expect(await cluster.shell(node, "find /var/lib/postgresql -maxdepth 1 -name 'import.*'")).toBe("");
+});
+
 test("a plain dump and the volume of a stopped server are imported, and unusable ones are refused", async () => {
   const dump = async (options: string) => oldServer.container.run(["sh", "-c", `pg_dump -U shop ${options} shop`]);
   writeFileSync(join(folder, "plain.sql"), await dump("--clean"), { mode: 0o600 });
