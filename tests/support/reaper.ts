@@ -34,7 +34,7 @@ await Promise.all(containers.map(({ Id }) => removeContainer(docker.getContainer
 const { Volumes: volumes } = await docker.listVolumes();
 await Promise.all((volumes ?? []).filter(({ Name }) => own(Name)).map(({ Name }) => docker.getVolume(Name).remove()));
 const networks = (await docker.listNetworks()).filter(({ Name }) => own(Name));
-await Promise.all(networks.map(({ Id }) => docker.getNetwork(Id).remove()));
+await Promise.all(networks.map(removeNetwork));
 // The Engine fails to list images while another test removes one.
 const listed = () =>
   docker.listImages().catch((error) => (error.statusCode === 500 ? undefined : Promise.reject(error)));
@@ -45,3 +45,18 @@ const ownTag = new RegExp(`^(postgres-cluster.*-|miniflux:|shop-web:)${stack}(-|
 // One after the other: two may be names of one image.
 for (const tag of tags.filter((each) => ownTag.test(each))) await docker.getImage(tag).remove();
 rmSync(directory, { recursive: true, force: true });
+
+/**
+ * In rare cases Docker's count of a network's endpoints stays above zero after the last container is gone
+ * (moby/moby#42119). Only a restart of the Engine corrects the count, so such a network is reported and left.
+ */
+async function removeNetwork({ Id, Name }: Docker.NetworkInspectInfo): Promise<void> {
+  const network = docker.getNetwork(Id);
+  try {
+    await network.remove();
+  } catch (error) {
+    if (!(error as Error).message.includes("has active endpoints")) throw error;
+    if (Object.keys((await network.inspect()).Containers ?? {}).length > 0) throw error;
+    process.stderr.write(`Docker refuses to remove the empty network ${Name}. Restart Docker, then remove it.\n`);
+  }
+}
