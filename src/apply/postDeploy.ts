@@ -1,5 +1,4 @@
 import { provideCaFile } from "../cluster/pki/caFile.ts";
-import { writeClusterRecord } from "../health/clusterRecord.ts";
 import { renderReport, summariseReport } from "../health/report.ts";
 import type { Secrets } from "../model/secrets.ts";
 import { planCluster } from "../plan/planCluster.ts";
@@ -7,6 +6,7 @@ import { specFromEnvironment } from "../plan/recordedSpec.ts";
 import { Connections } from "../postgres/connections.ts";
 import { isDataLossAllowed } from "../pulumi/programVariables.ts";
 import { reconcileCluster } from "../reconcile/reconcile.ts";
+import { writeClusterRecord } from "../runtime/clusterRecord.ts";
 import { requireEnv } from "../util/environment.ts";
 import { say } from "../util/progress.ts";
 import { UserError } from "../util/userError.ts";

@@ -1,8 +1,8 @@
-import { findClusterRecord } from "../health/clusterRecord.ts";
 import { renderReport } from "../health/report.ts";
 import { verify as verifyCluster } from "../health/verify.ts";
 import { Connections } from "../postgres/connections.ts";
 import { appliedCluster, prepareApplied } from "../reconcile/appliedCluster.ts";
+import { findClusterRecord } from "../runtime/clusterRecord.ts";
 import { readPackageStatus } from "./packages.ts";
 
 export interface VerifyOptions {

@@ -1,12 +1,8 @@
-import { setTimeout as delay } from "node:timers/promises";
-import { reconcileCpuLimit } from "../cluster/nodes/cpuLimit.ts";
-import type { Repair } from "../cluster/runtimeFeature.ts";
 import { containerOf, findRenamedContainer } from "../docker/clusterContainers.ts";
 import { type Container, HostUnreachable, ignoreUnreachableHost } from "../docker/container.ts";
 import { readDiskSpace } from "../docker/diskSpace.ts";
 import { findLogErrors } from "../docker/logErrors.ts";
 import type { ClusterPlan, ScopePlan } from "../model/clusterPlan.ts";
-import type { Finding } from "../model/finding.ts";
 import { type ArbiterState, isArbiterHealthy, readArbiter, readFastFailover } from "../observe/arbiter.ts";
 import { readRecentCrashes } from "../observe/crashes.ts";
 import {
@@ -16,16 +12,15 @@ import {
   type NoAnswer,
   noAnswer,
   serverOf,
-  writableNodes,
 } from "../observe/evidence.ts";
 import { readMetrics } from "../observe/metrics.ts";
 import { readServerState, type Server } from "../observe/server.ts";
 import { readSessions } from "../observe/sessions.ts";
 import type { Connections } from "../postgres/connections.ts";
 import { Patroni, type PatroniView } from "../postgres/patroni.ts";
+import { findDrift } from "../runtime/drift.ts";
+import { runtimeFeatures } from "../runtime/runtimeFeatures.ts";
 import { findDamagedFiles } from "./checks/containers.ts";
-import { reconcilePrimary } from "./reconcilePrimary.ts";
-import { runtimeFeatures } from "./runtimeFeatures.ts";
 
 /** Gathers the evidence. `servers` resolves earlier, as soon as every server has responded or failed. */
 export function gather(plan: ClusterPlan, connections: Connections, options: GatherOptions = {}) {
@@ -64,29 +59,6 @@ export function gather(plan: ClusterPlan, connections: Connections, options: Gat
     ([base, parts]): Evidence => Object.assign({ ...base, at: Date.now() }, ...parts),
   );
   return { servers, evidence };
-}
-
-/** Finds what `up` would repair on a scope's primary, by a dry run of the same code. */
-async function findDrift(
-  plan: ClusterPlan,
-  scope: ScopePlan,
-  servers: Evidence["servers"],
-  connections: Connections,
-  secrets: GatherOptions["secrets"],
-): Promise<readonly (string | Finding)[] | NoAnswer> {
-  const [primary] = writableNodes({ servers }, scope);
-  if (primary === undefined) return [];
-  const drift: (string | Finding)[] = [];
-  const record: Repair = async (description, _work, fault) => void drift.push(fault ?? description);
-  const dryRun = Promise.all([
-    reconcilePrimary(plan, scope, containerOf(plan, primary), connections, secrets, record),
-    ...plan.nodes
-      .filter((node) => node.scope === scope.name)
-      .map((node) => reconcileCpuLimit(containerOf(plan, node.name), node, record).catch(ignoreUnreachableHost)),
-  ]);
-  // The server may be frozen, or a catalogue locked.
-  const timeout = delay(10_000, { noAnswer: "timed out after 10 s" }, { ref: false });
-  return Promise.race([dryRun.then(() => drift, noAnswer), timeout]);
 }
 
 /** Whether the server has no connection left for clients. */

@@ -3,12 +3,12 @@ import type { Secrets } from "../model/secrets.ts";
 import type { GatherOptions } from "../observe/evidence.ts";
 import type { Probe, ProbeContext } from "../observe/probe.ts";
 import type { Connections } from "../postgres/connections.ts";
+import { runtimeFeatures } from "../runtime/runtimeFeatures.ts";
 import { clientProbe } from "./checks/clientProbe.ts";
 import { commitProbe } from "./checks/commitProbe.ts";
 import { examine } from "./checks/examine.ts";
 import { gather } from "./gather.ts";
 import type { Report } from "./report.ts";
-import { runtimeFeatures } from "./runtimeFeatures.ts";
 
 const probes = [
   commitProbe,

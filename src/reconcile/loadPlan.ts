@@ -1,12 +1,12 @@
 import { Container } from "../docker/container.ts";
 import { engineAt } from "../docker/engine.ts";
-import { type ClusterRecord, readClusterRecord } from "../health/clusterRecord.ts";
 import type { ClusterPlan } from "../model/clusterPlan.ts";
 import type { ClusterSpec } from "../model/clusterSpec.ts";
 import { labels } from "../model/labels.ts";
 import { planCluster } from "../plan/planCluster.ts";
 import { loadSpecFromFile } from "../plan/stackFile/fromFile.ts";
 import { listStacks, readStackConfig } from "../pulumi/stack.ts";
+import { type ClusterRecord, readClusterRecord } from "../runtime/clusterRecord.ts";
 import { prepare } from "../toolchain/prepare.ts";
 import { projectDir } from "../util/project.ts";
 import { UserError } from "../util/userError.ts";

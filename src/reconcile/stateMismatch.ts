@@ -1,11 +1,11 @@
 import { engineOf, findReachableEngines, findUnreachableHosts } from "../docker/clusterContainers.ts";
-import { findClusterRecord } from "../health/clusterRecord.ts";
 import type { Changes, Declared } from "../model/change.ts";
 import { type ClusterPlan, type ContainerPlan, dockerCommandOnHost } from "../model/clusterPlan.ts";
 import { withReplacedContainers } from "../plan/changes/codeChanges.ts";
 import { compareWithState, otherProjectAdvice } from "../pulumi/recover.ts";
 import { lostStateAdvice } from "../pulumi/stack.ts";
 import type { RecordedResource, StackState } from "../pulumi/state.ts";
+import { findClusterRecord } from "../runtime/clusterRecord.ts";
 import { commandLine } from "../util/commandLine.ts";
 import { UserError } from "../util/userError.ts";
 

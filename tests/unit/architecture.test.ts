@@ -13,6 +13,7 @@ const layers = [
   ["src/replication"],
   ["src/features"],
   ["src/plan", "tools/offline-pulumi"],
+  ["src/runtime"],
   ["src/toolchain", "src/health"],
   ["src/reconcile"],
   ["src/compat"],

@@ -1,7 +1,7 @@
 import type { ScopePlan } from "../../model/clusterPlan.ts";
 import { type Finding, fail, note, upRepairs } from "../../model/finding.ts";
 import { type Evidence, serverOf } from "../../observe/evidence.ts";
-import { runtimeFeatures } from "../runtimeFeatures.ts";
+import { runtimeFeatures } from "../../runtime/runtimeFeatures.ts";
 import { examineArbiter, examineFastFailover } from "./arbiter.ts";
 import { examineCluster } from "./cluster.ts";
 import { examineContainers, examineFiles, examineHosts } from "./containers.ts";

@@ -3,7 +3,6 @@ import { containerOf } from "../../docker/clusterContainers.ts";
 import { ignoreNotFound } from "../../docker/container.ts";
 import { imageId, imageNameOf } from "../../docker/images.ts";
 import { JobContainer } from "../../docker/job.ts";
-import { writeClusterRecord } from "../../health/clusterRecord.ts";
 import { renderReport } from "../../health/report.ts";
 import { paths } from "../../model/paths.ts";
 import { planCluster } from "../../plan/planCluster.ts";
@@ -13,6 +12,7 @@ import { prepareApplied, readAppliedSecrets } from "../../reconcile/appliedClust
 import { loadProgramSpec } from "../../reconcile/loadPlan.ts";
 import { reconcileCluster } from "../../reconcile/reconcile.ts";
 import { restartContainers } from "../../reconcile/restartContainers.ts";
+import { writeClusterRecord } from "../../runtime/clusterRecord.ts";
 import { say } from "../../util/progress.ts";
 import { UserError } from "../../util/userError.ts";
 import type { RestoreContext } from "./restoreJob.ts";

@@ -2,7 +2,6 @@ import { dataVolumes } from "../../cluster/nodes/volumes.ts";
 import { containerOf, findReachableEngines } from "../../docker/clusterContainers.ts";
 import { describeError } from "../../docker/describeError.ts";
 import { upgradeCommand } from "../../features/upgrade/sides.ts";
-import { writeClusterRecord } from "../../health/clusterRecord.ts";
 import { versionOf } from "../../model/postgres/versions.ts";
 import {
   specFromText,
@@ -11,6 +10,7 @@ import {
   withVersion,
 } from "../../plan/stackFile/versionEdits.ts";
 import { prepareApplied } from "../../reconcile/appliedCluster.ts";
+import { writeClusterRecord } from "../../runtime/clusterRecord.ts";
 import { commandLine } from "../../util/commandLine.ts";
 import { createProgress, formatDuration, say } from "../../util/progress.ts";
 import { interruptibly } from "../../util/signals.ts";
