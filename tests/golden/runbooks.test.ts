@@ -14,7 +14,7 @@ const checkEntries = readEntries("checks.md");
 const alertEntries = readEntries("alerts.md");
 
 /** A call that creates a failure or a note, up to its first argument. A `pass` is spread into an object to give it a remedy. */
-const reportingCall = /(?:(?<!\w\.)\b(?:fail|note|judgeRows)\)?|\.\.\.pass)\(\s*(?:"([^"]+)")?/g;
+const reportingCall = /(?:(?<!\w\.)\b(?:fail|unknown|note|judgeRows)\)?|\.\.\.pass)\(\s*(?:"([^"]+)")?/g;
 
 /** Each such call in the source. `check` is undefined if the id is not a string literal. */
 const reportingCalls = globSync("{src,components}/**/*.ts").flatMap((file) => {
