@@ -229,8 +229,10 @@ export class Container {
     }
   }
 
+  /** The last `lines` lines that were logged since the container's last start. `logs` also has the earlier runs. */
   async logTail(lines: number): Promise<string> {
-    return this.logs({ tail: lines });
+    const state = (await this.inspect())?.State;
+    return this.logs({ tail: lines, ...(state && { since: lastStartOf(state) / 1000 }) });
   }
 
   /** The log from `since` (seconds since the epoch) on, with Docker's timestamps; at most the last `lines` lines. */
@@ -350,6 +352,16 @@ export class Container {
     const problem = `the container is not running; \`${commandName("up")}\` starts it. ${this.logHint}`;
     return new ContainerNotRunning(this.name, problem, { cause: error });
   }
+}
+
+/** Some Engines record `StartedAt` only when the process already runs, so its first lines can be this much older. */
+const startRecordedWithinMs = 2_000;
+
+/** The time at which the log of a container's last run begins, in milliseconds since the epoch on the Engine's clock. */
+function lastStartOf({ StartedAt, FinishedAt, Status }: Docker.ContainerInspectInfo["State"]): number {
+  const hasEnded = Status !== "running" && Status !== "paused";
+  // A time that was never set is in the year 1.
+  return Math.max(0, hasEnded ? Date.parse(StartedAt) - startRecordedWithinMs : Date.parse(FinishedAt));
 }
 
 const read = async (stream: PassThrough): Promise<string> => (await buffer(stream)).toString();

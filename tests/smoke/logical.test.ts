@@ -12,7 +12,7 @@ afterAll(() => stack?.[Symbol.asyncDispose]());
 
 /** The names of the tables that the subscriber has copied so far. */
 async function copied(): Promise<readonly string[]> {
-  const log = await stack.cluster.container("pg-2").logTail(5000);
+  const log = await stack.cluster.container("pg-2").logs({});
   return [...log.matchAll(/table synchronization worker .*, table "(\w+)" has started/g)].map(([, table]) => table!);
 }
 

@@ -154,7 +154,7 @@ test("a database under write load is replicated until the cutover, and loses no 
   const writing = write();
   const copied = await cluster.run("import", "--from", await enableTls(oldServer), "--follow");
   expect(copied.stdout).toContain("all are equal");
-  for (const node of ["pg-1", "pg-2"]) expect(await cluster.container(node).logTail(10_000)).not.toContain("p@ss");
+  for (const node of ["pg-1", "pg-2"]) expect(await cluster.container(node).logs({})).not.toContain("p@ss");
   expect((await cluster.verify()).findings.filter(({ ok }) => !ok)).toEqual([]); // replication may run for weeks
   await expect(queryIn("app", "insert into ledger default values")).rejects.toThrow(/read-only/); // until the cutover
   await client.query(`update events set note = 'changed' where what like '%7'; delete from "Sales Dept"."Order Lines" where "Id" % 10 = 0;

@@ -17,7 +17,7 @@ test("passwords and keys are nowhere but in files that only postgres may read, a
     const container = cluster.container(name);
     const info = await container.inspect();
     sources.set(`${name}: inspect`, JSON.stringify(info));
-    sources.set(`${name}: log`, await container.logTail(10_000));
+    sources.set(`${name}: log`, await container.logs({}));
     sources.set(
       `${name}: processes`,
       await cluster.shell(name, "cat /proc/[0-9]*/{environ,cmdline} 2>/dev/null; true"),
