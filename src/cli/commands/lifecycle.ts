@@ -65,6 +65,7 @@ export function addMaintenanceCommands({ stackVerb, pulumiVerb, done, onCluster 
   )
     .option("--to <node>", "the node to promote (default: the one that has received the most WAL)")
     .option("--allow-data-loss", "accept the loss of rows that only the failed nodes had")
+    .option("--other-site-not-promoted", "resume writes on a primary site that waits for the other site")
     .action(onCluster(async () => (await import("../../operations/failover.ts")).failover));
   stackVerb(
     "rotate",

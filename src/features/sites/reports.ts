@@ -1,7 +1,11 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { containerOf } from "../../docker/clusterContainers.ts";
-import type { ClusterPlan } from "../../model/clusterPlan.ts";
-import { siteOf } from "../../model/sites.ts";
+import { ignoreNotRunning } from "../../docker/container.ts";
+import { Shell } from "../../docker/shell.ts";
+import { hostAndPort, serviceAddress } from "../../model/addresses.ts";
+import type { ClusterPlan, NodePlan } from "../../model/clusterPlan.ts";
+import { paths } from "../../model/paths.ts";
+import { siteOf, sitesOf } from "../../model/sites.ts";
 import { requestPatroni } from "../../postgres/patroni.ts";
 import { UserError } from "../../util/userError.ts";
 
@@ -13,6 +17,8 @@ export interface SiteReport {
   readonly node: string;
   readonly site: string;
   readonly term: number;
+  /** The highest term that this node has heard of. An earlier release does not report it. */
+  readonly highest_term?: number;
   readonly is_standby: boolean;
   readonly is_leader: boolean;
   readonly is_writable: boolean;
@@ -38,12 +44,34 @@ export async function readSiteReports(
   const timeout = delay(timeoutMs, undefined, { ref: false });
   const reports = nodes.map(async (node) => {
     const response = await Promise.race([requestPatroni(containerOf(plan, node.name), "GET", "/site"), timeout]);
-    const report = response?.status === 200 ? JSON.parse(response.body) : {};
-    // The Patroni of an earlier release answers with its status.
-    return "term" in report ? [{ ...report, site: siteOf(plan, node) }] : [];
+    return response?.status === 200 ? parseReport(plan, node, response.body) : [];
   });
   return (await Promise.all(reports)).flat();
 }
+
+/** As `readSiteReports`, but asks from the node `via`, which also reaches nodes whose Docker Engine does not answer. */
+export async function readSiteReportsThrough(
+  plan: ClusterPlan,
+  via: string,
+  nodes: readonly NodePlan[],
+): Promise<SiteReport[]> {
+  const get = `curl -sf --noproxy '*' --max-time 3 --cacert ${paths.ca} --cert ${paths.certificate} "https://$1/site"`;
+  const reports = nodes.map(async (node) => {
+    if (node.name === via) return readSiteReports(plan, [node]);
+    const address = hostAndPort(serviceAddress(plan.hosts, node, "patroni"));
+    const result = await Shell.in(containerOf(plan, via)).run(get, address).catch(ignoreNotRunning);
+    return result?.exitCode === 0 ? parseReport(plan, node, result.stdout) : [];
+  });
+  return (await Promise.all(reports)).flat();
+}
+
+function parseReport(plan: ClusterPlan, node: NodePlan, body: string): SiteReport[] {
+  const report = JSON.parse(body);
+  // The Patroni of an earlier release answers with its status.
+  return "term" in report ? [{ ...report, site: siteOf(plan, node) }] : [];
+}
+
+export const otherSite = (plan: ClusterPlan, site: string): string => sitesOf(plan).find((each) => each !== site)!;
 
 /** Asks a node to change its site's role. Throws a UserError if the node refuses. */
 export async function requestSiteChange(

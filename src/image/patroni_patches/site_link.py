@@ -15,6 +15,7 @@ from typing import Any
 
 import certificate
 import site_rule as rule
+from monotonic_clock import clock
 from patroni import psycopg
 from patroni.exceptions import PatroniException
 from site_lag import SiteLag
@@ -26,6 +27,7 @@ INTERVAL, TIMEOUT = 2, 3  # seconds
 MAX_SILENCE = 10
 POSITION = """select not pg_is_in_recovery(),
     case when pg_is_in_recovery() then pg_last_wal_replay_lsn() else pg_current_wal_flush_lsn() end - '0/0'"""
+SENDER = "select (select sender_host from pg_stat_wal_receiver) where pg_is_in_recovery()"
 
 logger = logging.getLogger(__name__)
 
@@ -52,6 +54,7 @@ class SiteLink:
         self.replies: dict[str, Report] = {}  # of the last exchange
         self.reached_at = float("-inf")  # when an exchange last reached a host of the other site
         self.heard_at = time.monotonic()  # when the leader of the primary site last reported to this node
+        self.followed_at = float("-inf")  # when a primary that this site follows last reported to this node
         self.primary_position = 0
         self.lag = SiteLag()
         self.lock, self.known_lock = threading.RLock(), threading.Lock()
@@ -73,15 +76,17 @@ class SiteLink:
                 ((is_primary, position),) = self.server.query(POSITION, retry=False)
         has_data = {each.name: each.data.get("has_data") for each in cluster.members}
         is_leader = cluster.leader_name == name
+        is_lease_valid = clock.time() - self.dcs._last_lease_refresh < self.dcs.ttl
         return Report(
             name,
             **config.get("site", rule.INITIAL),
             is_standby="standby_cluster" in config,
             is_leader=is_leader,
             is_writable=is_primary and is_leader and "standby_cluster" not in config,
-            is_empty=not any(has_data.values()) and has_data.keys() >= topology().local.keys(),
+            is_empty=all(has_data.get(each) is False for each in {name, *has_data, *topology().local}),
             system=cluster.initialize or None,
             position=int(position or 0),
+            has_lease=is_lease_valid and cluster.has_member(name),
         )
 
     def write_state(self, cluster: Any, site: Mapping[str, Any], upstream: str | None = None) -> bool:
@@ -124,6 +129,18 @@ class SiteLink:
         """For a node of the standby site."""
         return self.silence() > MAX_SILENCE
 
+    def has_clone_source(self) -> bool:
+        """For a node of the standby site. A link that is not broken proves too little: the node may just have started."""
+        return time.monotonic() - self.followed_at < MAX_SILENCE
+
+    def is_upstream_current(self, cursor: Any) -> bool:
+        """False for a standby whose leader waits for the other site's confirmation, and may have been replaced long ago."""
+        sites = topology()
+        if not sites.remote or self.known.has_seen_primary:
+            return True
+        cursor.execute(SENDER)
+        return all(host in sites.remote_addresses for (host,) in cursor.fetchall())
+
     def is_visible_to(self, address: str) -> bool:
         """Whether a primary may show its role to a proxy. When a link returns, the other site's proxies must not find a second primary."""
         if address not in topology().remote_addresses:
@@ -146,6 +163,7 @@ class SiteLink:
                 self.heard_at, self.primary_position = time.monotonic(), other.position
             match rule.decide(own, other):
                 case "follow":
+                    self.followed_at = time.monotonic()
                     is_written = self.write_state(cluster, {"term": other.term}, other.node)
                     if is_written and cluster.initialize is None:
                         self.dcs.initialize(sysid=other.system)

@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from local_server import signal_archiver, wait_for_exit
-from patching import add_endpoint, add_json_endpoint, wrap
+from patching import add_endpoint, add_json_endpoint, expect, wrap
 from patroni import psycopg
 from patroni.api import RestApiHandler
 from patroni.exceptions import PatroniException
@@ -37,6 +37,7 @@ class SitePromotion:
         self.handover_error: str | None = None
 
     def apply(self) -> None:
+        expect(self.dcs, "_last_lease_refresh")
         wrap(self.ha, "_run_cycle", self.run_cycle)
         wrap(self.ha, "enforce_primary_role", self.promote_if_allowed)
         wrap(self.server, "promote", self.promote_and_announce)
@@ -51,6 +52,7 @@ class SitePromotion:
         own = self.link.report(self.dcs.get_cluster())
         return {
             **own._asdict(),
+            "highest_term": self.link.known.highest_term,
             "may_write": self.link.may_write(),
             "silence": self.link.silence(),
             "fencing": topology().fencing,
@@ -113,6 +115,8 @@ class SitePromotion:
             own = self.link.report(cluster)
             if own.is_writable or not own.position or not (own.is_standby or own.is_leader):
                 return {"error": f"{own.node} is not a running standby that can take the leader key"}
+            if own.is_standby and self.link.silence() < (topology().fencing or 0):
+                return {"error": f"the primary site has reported to {own.node} again"}
             term = max(own.term + 1, self.link.known.highest_term + 1, int(time.time()))
             self.is_forced = True
             if self.link.promote(cluster, {"term": term, "alone": True}):

@@ -26,6 +26,7 @@ class Report(NamedTuple):
     is_empty: bool = False  # no node of the site has data
     system: str | None = None  # PostgreSQL's system identifier
     position: int = 0  # flushed on a primary, replayed on a standby
+    has_lease: bool = True  # in its site's etcd; an earlier release does not report it
 
 
 def decide(own: Report, other: Report) -> Literal["follow", "promote", "pair", None]:
@@ -42,8 +43,11 @@ def decide(own: Report, other: Report) -> Literal["follow", "promote", "pair", N
 
 
 def confirms(own: Report, other: Report) -> bool:
-    """Whether the other site's reply shows that it has not been promoted."""
-    return (other.is_standby or other.is_empty) and other.term <= own.term
+    """Whether the other site's reply shows that it has not been promoted.
+
+    A node without a lease may have missed a promotion. `failover` relies on that for the nodes that it cannot ask.
+    """
+    return other.has_lease and (other.is_standby or other.is_empty) and other.term <= own.term
 
 
 class Knowledge(NamedTuple):

@@ -69,7 +69,7 @@ class StandbySite:
         """For a node without data. A database is created only on the first site, and only if the other site has none."""
         sites, cluster = topology(), self.ha.cluster
         if self.ha.is_standby_cluster():
-            if self.link.is_broken():
+            if not self.link.has_clone_source():
                 return "waiting for the primary site"
             return self.reinitialize(lambda: None) or "cloning from the primary site"
         if sites.remote and cluster.is_unlocked() and cluster.initialize is None:
@@ -81,7 +81,7 @@ class StandbySite:
         """Patroni would refuse to clone the standby leader, or any node of a site without one."""
         if not self.ha.is_standby_cluster():
             return reinitialize(*arguments, **options)
-        if self.link.is_broken():
+        if not self.link.has_clone_source():
             return "the primary site does not answer, and this node's data may be all that is left"
 
         def clone() -> Any:

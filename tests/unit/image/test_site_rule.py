@@ -28,6 +28,9 @@ class Decisions(unittest.TestCase):
         replies = [STANDBY, Report("pg-3", is_empty=True), STANDBY._replace(term=6), STANDBY._replace(is_standby=False)]
         self.assertEqual([confirms(PRIMARY, each) for each in replies], [True, True, False, False])
 
+    def test_a_node_without_a_lease_confirms_nothing(self) -> None:
+        self.assertFalse(confirms(PRIMARY, STANDBY._replace(has_lease=False)))
+
 
 class Permission(unittest.TestCase):
     def test_a_restarted_site_waits_for_confirmation_unless_it_is_alone(self) -> None:
