@@ -1,5 +1,6 @@
 import { refuseLossySwitchover, switchOver } from "../cluster/nodes/switchover.ts";
 import { awaitSlotsForSwitchover } from "../cluster/nodes/syncedSlots.ts";
+import { acknowledgesCommit } from "../cluster/nodes/testCommit.ts";
 import { describeContainerFailure } from "../docker/logErrors.ts";
 import { awaitPendingSwitchover, switchSites } from "../features/sites/switchover.ts";
 import { type ClusterPlan, isClientScope } from "../model/clusterPlan.ts";
@@ -10,6 +11,7 @@ import { loadPlan } from "../reconcile/loadPlan.ts";
 import { prepare } from "../toolchain/prepare.ts";
 import { commandLine } from "../util/commandLine.ts";
 import { say } from "../util/progress.ts";
+import { untilOrTimeout } from "../util/until.ts";
 import { UserError } from "../util/userError.ts";
 
 export interface SwitchoverOptions {
@@ -51,9 +53,9 @@ export async function switchover({ stack, to, allowDataLoss, wait }: SwitchoverO
     );
   }
   const changesSite = to !== undefined && !site.scope.nodes.includes(to);
-  await (changesSite
-    ? switchSites(plan, primary.name, to, say, wait)
-    : switchOver(container, primary.name, to, say, wait));
+  if (changesSite) await switchSites(plan, primary.name, to, say, wait);
+  const promoted = changesSite ? to : await switchOver(container, primary.name, to, say, wait);
+  say(await describeWrites(patroni, promoted));
   const involved = changesSite ? patroni : site;
   const newPrimary = await involved.awaitStreaming({
     timeout: 60_000,
@@ -69,6 +71,14 @@ export async function switchover({ stack, to, allowDataLoss, wait }: SwitchoverO
   );
 }
 
+/** A promotion alone does not show that writes work: commits may need a standby. */
+async function describeWrites(patroni: Patroni, primary: string): Promise<string> {
+  const commits = async () => (await acknowledgesCommit(patroni.container(primary))) || undefined;
+  return (await untilOrTimeout(commits, { timeout: 10_000, interval: 100 }))
+    ? `${primary} is the primary, and writes work.`
+    : `${primary} is the primary, but has not acknowledged a test commit; it may be waiting for a synchronous standby.`;
+}
+
 async function replicationError(
   patroni: Patroni,
   behind: readonly Pick<Member, "name" | "state">[],
@@ -76,8 +86,10 @@ async function replicationError(
   const details = behind.map(
     async ({ name, state }) => `${name} (${state}):\n${await describeContainerFailure(patroni.container(name))}`,
   );
+  const primary = await patroni.primary();
+  const writes = primary ? await describeWrites(patroni, primary) : "No node is the primary.";
   return new UserError(
-    `Not every standby replicates from the new primary:\n${(await Promise.all(details)).join("\n")}`,
+    `${writes}\nNot every standby replicates from the new primary:\n${(await Promise.all(details)).join("\n")}`,
   );
 }
 
