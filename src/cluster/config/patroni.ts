@@ -36,6 +36,8 @@ export function renderPatroni(
     // many seconds.
     succession: { silence: 2 },
     ...(maxLag && { max_lag: maxLag }),
+    // Nodes report their role only to the proxies of these hosts.
+    ...(isMultiHost({ hosts }) && { host_addresses: hosts.map(({ address }) => address) }),
     bootstrap: {
       initdb: [
         "data-checksums",

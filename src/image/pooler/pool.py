@@ -17,6 +17,7 @@ from typing import Any
 from access_rules import write_access_rules
 from metrics import Metric, render, serve_metrics
 from reconnect import open_console, run_command, watch_session_defaults
+from removed_host import await_declared
 
 CONFIG = Path("/etc/postgres-cluster")
 SHUTDOWN_TIMEOUT = 10  # seconds that open transactions get at shutdown
@@ -65,6 +66,11 @@ def render_metrics() -> str:
 
 
 def main(name: str = "pool") -> None:
+    # Until PgBouncer runs, there is nothing to reload or to shut down.
+    for each in (signal.SIGHUP, signal.SIGUSR2):
+        signal.signal(each, lambda *_: None)
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit())
+    await_declared(CONFIG / name / "haproxy.cfg")
     write_access_rules()
     proxy = subprocess.Popen(["haproxy", "-W", "-f", f"{CONFIG}/{name}/haproxy.cfg"])
     config = config_path(raise_file_limit(MAX_FILES), Path("/tmp/pgbouncer.ini"), name)

@@ -133,3 +133,8 @@ core.register_task(function()
     core.msleep(next(down) and 50 or 500)
   end
 end)
+
+-- Only the pooler passes an argument. Its HAProxy must never refuse PgBouncer, which would then reject clients.
+if not ... then
+  dofile("/usr/local/share/removed_host.lua")
+end

@@ -66,10 +66,8 @@ function hostChanges({ hosts: old, ...was }: ClusterSpec, { hosts, ...is }: Clus
     const namesIn = (all: ClusterSpec["hosts"]) => all.map(({ name = "the current Docker Engine" }) => name).join(", ");
     return change("network", difference("hosts", namesIn(old), namesIn(hosts)), [], newConnectionString);
   }
-  const edits = [
-    ...old.filter(({ name }) => !findHost(hosts, name)).map(({ name }) => `host ${name} is removed`),
-    ...hosts.filter(({ name }) => !findHost(old, name)).map(({ name }) => `host ${name} is new`),
-  ];
+  const removed = old.filter(({ name }) => !findHost(hosts, name)).map(({ name }) => `host ${name} is removed`);
+  const added = hosts.filter(({ name }) => !findHost(old, name)).map(({ name }) => `host ${name} is new`);
   const moved = hosts.filter(({ name, address }) => (findHost(old, name)?.address ?? address) !== address);
   const addresses = moved.flatMap(({ name, address }) =>
     difference(`host ${name}`, findHost(old, name)!.address, address),
@@ -77,7 +75,8 @@ function hostChanges({ hosts: old, ...was }: ClusterSpec, { hosts, ...is }: Clus
   const movedNodes = is.nodes.filter(({ host }) => moved.some(({ name }) => name === host)).map(({ name }) => name);
   const ports = difference("internalPorts", was.internalPorts, is.internalPorts);
   return [
-    ...change("reload", edits),
+    ...change("reload", removed, [], "clients skip a removed host; drop its address from connection strings and DNS"),
+    ...change("reload", added),
     ...markAccessLoss(change("proxy", addresses, [], newConnectionString)),
     ...(movedNodes.length > 0 ? change("replace", addresses, movedNodes) : []),
     ...change("network", ports, [], "the hosts' firewalls must allow the new ports"),
