@@ -71,7 +71,7 @@ listen ${name}
   bind ${options.address}:${internal}
   balance leastconn
   tcp-request inspect-delay ${options.wait}
-  ${options.rules(role)}
+  ${options.rules(role)}${role === "standby" ? confirmStandby : ""}
   option tcp-check
   # A node of an earlier version says only its role, until \`up\` has replaced it.
   tcp-check expect rstring '^${role}( (${nodes.join("|")}))?$'
@@ -98,6 +98,15 @@ defaults
   timeout tunnel 7d
 ${["cli", "srv"].map((side) => `  option ${side}tcpka\n${keepaliveOf(side)}`).join("")}${at ? "" : resolvers}${listeners.map(section).join("")}`;
 }
+
+/** An earlier release's image lacks the action, and reads this file until `up` has replaced its container. */
+const confirmStandby = `
+.if defined(CONFIRMS_STANDBYS)
+  timeout server 10s
+  tcp-response inspect-delay 10s
+  tcp-response content lua.confirm-standby if { res.len gt 0 }
+  tcp-response content reject unless { var(txn.is_standby) -m found }
+.endif`;
 
 /** Marks a `server` line as a backup in the proxies and read-only poolers of `hosts`. All hosts have the same file. */
 function asBackupOn(hosts: readonly string[] | undefined, line: string): string {

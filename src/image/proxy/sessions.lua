@@ -67,6 +67,23 @@ core.register_action("await-server", { "tcp-req" }, function(txn)
   end
 end)
 
+-- Runs when a standby has sent its first byte, and sets `txn.is_standby` if the node still is one. The last health
+-- check may be older than a promotion; `standby_sessions.py` says why this order lets no write through.
+core.register_action("confirm-standby", { "tcp-res" }, function(txn)
+  local server, deadline = core.backends[txn.f:be_name()].servers[txn.f:srv_name()], core.now().sec + 4
+  repeat
+    local role = fetch_role(server, 2):match("^%S+")
+    if role == "standby" or role == "lagging" then
+      txn:set_var("txn.is_standby", 1)
+      return
+    elseif role then
+      server:check_force_down()
+      return
+    end
+    core.msleep(50) -- a busy node reports no role
+  until core.now().sec >= deadline
+end)
+
 -- After a reload, the old worker keeps its connections but runs no health checks. This returns the new worker's status of each server, by
 -- "backend/server"; empty if that worker does not respond.
 local function status_from_new_worker()
