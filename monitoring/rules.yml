@@ -118,7 +118,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.cluster }}: {{ $labels.instance }} on the standby site has not heard from the primary site for {{ $value | humanizeDuration }}"
-          description: "for details and a remedy: npm run status -- --stack {{ $labels.cluster }}"
+          description: check the hosts of the primary site, and that the sites reach each other at `internalPorts`
           runbook_url: '{{ or $externalLabels.postgres_cluster_docs "docs/" }}runbooks/alerts.md#postgressitedisconnected'
       - alert: PostgresSiteLag
         expr: postgres_cluster_standby_site_lag_seconds > 60
@@ -159,7 +159,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.cluster }}: the subscription on {{ $labels.instance }} is stalled: no changes from the publisher were applied for {{ $value | humanizeDuration }}"
-          description: "for details and a remedy: npm run status -- --stack {{ $labels.cluster }}"
+          description: "the log has the error: npm run logs -- --stack {{ $labels.cluster }} {{ $labels.instance }}"
           runbook_url: '{{ or $externalLabels.postgres_cluster_docs "docs/" }}runbooks/alerts.md#postgressubscriptionstands'
       - alert: PostgresSubscriptionCopyFails
         expr: postgres_cluster_subscription_copy_fails_seconds > 60
@@ -167,7 +167,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.cluster }}: a table copy on {{ $labels.instance }} has been failing for {{ $value | humanizeDuration }}"
-          description: "for details and a remedy: npm run status -- --stack {{ $labels.cluster }}"
+          description: "the log has the error: npm run logs -- --stack {{ $labels.cluster }} {{ $labels.instance }}"
           runbook_url: '{{ or $externalLabels.postgres_cluster_docs "docs/" }}runbooks/alerts.md#postgressubscriptioncopyfails'
       - alert: PostgresImportStands
         expr: postgres_cluster_import_stands_seconds > 60
@@ -192,7 +192,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.cluster }}: clients of {{ $labels.user }} in {{ $labels.database }} have been waiting for {{ $value | humanizeDuration }} for a pooled connection on {{ $labels.instance }}"
-          description: "end the long transactions that `pg_stat_activity` shows, or raise `pooling.size`, and the role's `connectionLimit` if it has one. If the sessions are `idle`, a failed `COPY` is holding them: see docs/how-to/connection-pooling.md"
+          description: "in session mode, each connected client holds one of `pooling.size` connections: raise `pooling.size`, or make the application's pool smaller; in transaction mode, end the long transactions that `pg_stat_activity` shows, or raise `pooling.size`, and the role's `connectionLimit` if it has one. If the sessions are `idle`, a failed `COPY` is holding them: see docs/how-to/connection-pooling.md"
           runbook_url: '{{ or $externalLabels.postgres_cluster_docs "docs/" }}runbooks/alerts.md#postgrespoolwaits'
       - alert: PostgresSlotNearLimit
         expr: postgres_cluster_slot_kept_ratio > 0.8
@@ -358,7 +358,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.cluster }}: out of memory on {{ $labels.instance }}: the kernel killed {{ $value }} processes within ten minutes"
-          description: "raise `resources.memory`, or reduce the memory that queries use. For details: npm run status -- --stack {{ $labels.cluster }}"
+          description: "raise `resources.memory`, or reduce the memory that queries use. The log names the statements: npm run logs -- --stack {{ $labels.cluster }} {{ $labels.instance }}"
           runbook_url: '{{ or $externalLabels.postgres_cluster_docs "docs/" }}runbooks/alerts.md#postgrescrashesformemory'
       - alert: PostgresConnections
         expr: postgres_cluster_connections_used_ratio > 0.75

@@ -25,7 +25,7 @@ export async function postDeploy(): Promise<void> {
   await writeClusterRecord({ plan, spec, found });
   say(renderReport(report));
   if (!report.ok)
-    throw new UserError("The cluster is not verified: the failed checks are listed above, each with its remedy.");
+    throw new UserError("The cluster is not verified: the causes are listed above. Start with the first remedy.");
 
   process.stdout.write(summariseReport(report));
 }

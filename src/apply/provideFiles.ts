@@ -79,7 +79,7 @@ export async function provideFiles(): Promise<void> {
     if (!hasData && !(await hasDataOnOtherHost(stack, image, allNodes)))
       await refuseEmptyDatabase(job, stack, repository !== undefined);
   } else await reloadContainers(running, unread);
-  await recordLoadedFiles(job, texts);
+  await recordLoadedFiles(job, texts, image);
   process.stdout.write(hash("sha256", JSON.stringify(files)).slice(0, 16));
 }
 

@@ -3,6 +3,7 @@ import { probeAnyEndpoint } from "../cluster/proxy/endpointProbe.ts";
 import { findPingError } from "../docker/clusterContainers.ts";
 import { EngineUnreachable } from "../docker/dockerHost.ts";
 import { engineAt } from "../docker/engine.ts";
+import { recoveryUnknown } from "../health/impact.ts";
 import { readStatus, renderStatus, type Status } from "../health/status.ts";
 import { clientHost } from "../model/addresses.ts";
 import type { ClusterPlan } from "../model/clusterPlan.ts";
@@ -40,21 +41,38 @@ async function readCurrentStatus(plan: ClusterPlan): Promise<Status> {
   const current = await readStatus(plan, connections, readPackageStatus(plan, { queryApt: false }));
   const isAbsent = current.members.every(({ state }) => state === "absent");
   const lost = isAbsent && (await checkLostVolumes(undefined, plan));
-  return lost ? { ...current, down: [lost.replaceAll("\n", "\n  ")] } : current;
+  if (!lost) return current;
+  const reason = lost.replaceAll("\n", "\n  ");
+  return { ...current, down: [reason], clients: `Clients cannot write. ${reason}` };
 }
 
 /** A cluster may keep running while its Docker Engine is down. The only check left is whether clients can reach the primary. */
 async function statusWithoutEngine(plan: ClusterPlan, engineError: string): Promise<Status> {
   const { stack, mode, publishAddress, port } = plan;
-  const common = { stack, mode, members: [], backups: [] };
+  const common = { stack, mode, members: [], backups: [], recovery: recoveryUnknown };
   const isLocalEngine = !process.env.DOCKER_HOST || process.env.DOCKER_HOST.startsWith("unix:");
   // If the Engine is remote, a loopback port on this machine may belong to another cluster.
   const canProbe =
     (isLocalEngine || !isLoopback(clientHost(publishAddress))) && (await findPingError(engineAt())) !== undefined;
   const probe = canProbe ? await probeAnyEndpoint(plan, port) : undefined;
-  if (probe === undefined || "noAnswer" in probe) return { ...common, health: "down", down: [engineError], faults: [] };
+  if (probe === undefined || "noAnswer" in probe)
+    return {
+      ...common,
+      health: "down",
+      down: [engineError],
+      clients: probe
+        ? `Clients cannot connect. ${engineError}`
+        : `Whether clients can write is unknown. ${engineError}`,
+      faults: [],
+    };
   const detail = `clients can connect at ${formatEndpoints(plan, port)}, but nothing else could be checked: ${engineError}`;
   const remedy =
     "start the Docker Engine: until then, the cluster can't be inspected, and containers that exit are not restarted";
-  return { ...common, health: "degraded", down: [], faults: [fail("host", detail, remedy)] };
+  return {
+    ...common,
+    health: "degraded",
+    clients: "Clients can connect",
+    down: [],
+    faults: [fail("host", detail, remedy)],
+  };
 }

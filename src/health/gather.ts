@@ -1,10 +1,11 @@
 import { containerOf, findRenamedContainer } from "../docker/clusterContainers.ts";
-import { type Container, HostUnreachable, ignoreUnreachableHost } from "../docker/container.ts";
+import { type Container, HostUnreachable, ignoreNotRunning, ignoreUnreachableHost } from "../docker/container.ts";
 import { readDiskSpace } from "../docker/diskSpace.ts";
 import { findLogErrors } from "../docker/logErrors.ts";
 import type { ClusterPlan, ScopePlan } from "../model/clusterPlan.ts";
 import { type ArbiterState, isArbiterHealthy, readArbiter, readFastFailover } from "../observe/arbiter.ts";
 import { readRecentCrashes } from "../observe/crashes.ts";
+import { readDeployments } from "../observe/deployment.ts";
 import {
   type ContainerState,
   type Evidence,
@@ -20,11 +21,13 @@ import type { Connections } from "../postgres/connections.ts";
 import { Patroni, type PatroniView } from "../postgres/patroni.ts";
 import { findDrift } from "../runtime/drift.ts";
 import { runtimeFeatures } from "../runtime/runtimeFeatures.ts";
-import { findDamagedFiles } from "./checks/containers.ts";
 
 /** Gathers the evidence. `servers` resolves earlier, as soon as every server has responded or failed. */
 export function gather(plan: ClusterPlan, connections: Connections, options: GatherOptions = {}) {
   const { load, packages, secrets } = options;
+  const failures: NoAnswer[] = [];
+  // One reading that fails must neither abort the others nor go unreported.
+  const recordFailure = (error: unknown) => void failures.push(noAnswer(error));
   const servers = byName(plan.nodes, async (name) =>
     withLoggedErrors(containerOf(plan, name), await readNode(plan, connections, name)),
   );
@@ -38,10 +41,14 @@ export function gather(plan: ClusterPlan, connections: Connections, options: Gat
     patroni: byName(plan.scopes, (_, scope) => readPatroni(plan, scope, arbiter)),
     arbiter,
     fastFailover: byName(plan.nodes, (name) => readFastFailover(plan, name).catch(noAnswer)),
-    diskSpace: byName(withData, (name, { keeps }) => readDiskSpace(containerOf(plan, name), keeps!.path)),
-    damagedFiles: findDamagedFiles(plan),
+    diskSpace: byName(withData, (name, { keeps }) =>
+      readDiskSpace(containerOf(plan, name), keeps!.path).catch(recordFailure),
+    ),
+    deployments: readDeployments(plan),
     crashes: byName(plan.nodes, async (name) =>
-      readRecentCrashes(containerOf(plan, name), serverOf({ servers: await servers }, name)?.countsSince),
+      readRecentCrashes(containerOf(plan, name), serverOf({ servers: await servers }, name)?.countsSince).catch(
+        (error) => recordFailure(error) ?? [],
+      ),
     ),
     exhaustedConnections: servers.then((states) => {
       const full = plan.nodes.filter(({ name }) => isFull(states[name]!));
@@ -54,9 +61,9 @@ export function gather(plan: ClusterPlan, connections: Connections, options: Gat
     packages,
     backups: [], // replaced by what the backups feature observes
   });
-  const ofFeatures = Promise.all(runtimeFeatures.map((each) => each.observe?.(plan, servers)));
+  const ofFeatures = Promise.all(runtimeFeatures.map((each) => each.observe?.(plan, servers).catch(recordFailure)));
   const evidence = Promise.all([common, ofFeatures]).then(
-    ([base, parts]): Evidence => Object.assign({ ...base, at: Date.now() }, ...parts),
+    ([base, parts]): Evidence => Object.assign({ ...base, failures, at: Date.now() }, ...parts),
   );
   return { servers, evidence };
 }
@@ -71,11 +78,11 @@ async function allOf<T>(parts: { readonly [K in keyof T]: T[K] | Promise<T[K]> }
   return Object.fromEntries(await Promise.all(entries));
 }
 
-/** Appends the errors in the log of a server that does not accept connections. The cause may be dozens of lines back. */
+/** Adds the errors in the log of a server that does not accept connections. The cause may be dozens of lines back. */
 async function withLoggedErrors(container: Container, state: Server | NoAnswer): Promise<Server | NoAnswer> {
   if (!("noAnswer" in state) || state.server !== "unavailable") return state;
-  const errors = findLogErrors(await container.logTail(1000));
-  return { ...state, noAnswer: [state.noAnswer, ...errors].join("\n     ") };
+  const log = await container.logTail(1000).catch(ignoreNotRunning);
+  return { ...state, logErrors: findLogErrors(log ?? "") };
 }
 
 /** Runs `read` for all items concurrently. */

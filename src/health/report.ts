@@ -1,10 +1,12 @@
-import type { Finding } from "../model/finding.ts";
+import { type Finding, headlineOf } from "../model/finding.ts";
 import { textTable } from "../util/textTable.ts";
 import { formatBytes } from "../util/units.ts";
+import { groupByRootCause } from "./diagnose.ts";
+import type { Impact } from "./impact.ts";
 import { runbookPath } from "./runbook.ts";
 
 /** The result of one verification: what `verify --json` prints. Holds no secret. */
-export interface Report {
+export interface Report extends Impact {
   readonly stack: string;
   readonly mode: string;
   readonly ok: boolean;
@@ -24,20 +26,40 @@ export function renderReport(report: Report): string {
       return passed ? [["ok", check, passed]] : [];
     }),
   );
-  return [table, ...renderRemedies(report.findings), summariseReport(report)].join("\n");
+  const impact = report.ok ? [] : ["", report.clients, report.recovery];
+  return [table, ...impact, ...renderRemedies(report.findings), summariseReport(report)].join("\n");
 }
 
-/** Each failure and note, with its remedy and its runbook entry. */
+const labels = { good: "Note", bad: "FAIL", unknown: "UNKNOWN" } as const;
+
+/** Each root cause with its remedy, its consequences and its runbook entry. Faults with the same remedy share a paragraph. */
 export function renderRemedies(findings: readonly Finding[]): string[] {
-  return findings
-    .filter(({ remedy }) => remedy !== undefined)
-    .map(({ check, node, ok, detail, remedy }) =>
-      [
-        `${ok ? "Note" : "FAIL"} ${check}: ${node ? `${node}: ` : ""}${detail}`,
-        `     What to do: ${remedy}`,
-        `     Runbook: ${runbookPath(check)}`,
-      ].join("\n"),
-    );
+  const byRemedy = Map.groupBy(groupByRootCause(findings), ({ finding }) => finding.remedy);
+  return [...byRemedy].map(([remedy, causes]) => {
+    const roots = causes.map(({ finding }) => finding);
+    const consequences = causes.flatMap((each) => each.consequences);
+    const lines = [
+      `What to do: ${remedy}`,
+      ...(consequences.length > 0 ? [`Consequences: ${summariseConsequences(consequences)}`] : []),
+      ...(consequences.findLast(({ fallback }) => fallback)?.fallback?.split("\n") ?? []),
+      `Runbook: ${[...new Set(roots.map(({ check }) => runbookPath(check)))].join(", ")}`,
+    ];
+    return [
+      ...roots.map(
+        ({ result, check, node, detail }) => `${labels[result]} ${check}: ${node ? `${node}: ` : ""}${detail}`,
+      ),
+      ...lines.map((line) => `     ${line}`),
+    ].join("\n");
+  });
+}
+
+/** The first finding of each check. `--json` has all. */
+function summariseConsequences(findings: readonly Finding[]): string {
+  const summaries = [...Map.groupBy(findings, ({ check }) => check)].map(([check, [first, ...others]]) => {
+    const more = others.length > 0 ? ` (and ${others.length} more)` : "";
+    return `${check}: ${headlineOf(first!)}${more}`;
+  });
+  return summaries.join(" | ");
 }
 
 /** One line, such as the stack's output `verification`. */

@@ -1,16 +1,16 @@
 import { examineValidity } from "../cluster/pki/validity.ts";
 import { formatEndpoints } from "../cluster/proxy/connectionString.ts";
-import { firstReachable, probeEndpoints } from "../cluster/proxy/endpointProbe.ts";
-import { examineEndpoints } from "../cluster/proxy/unreachableEndpoints.ts";
+import { type EndpointState, firstReachable, probeEndpoints } from "../cluster/proxy/endpointProbe.ts";
+import { endpointNeeds, endpointRemedy, examineEndpoints } from "../cluster/proxy/unreachableEndpoints.ts";
 import { checkPublishAddress, publishAddressRemedy } from "../docker/ports.ts";
 import { isMultiHost } from "../model/addresses.ts";
-import { type ClusterPlan, clientScope, containerPlanOf } from "../model/clusterPlan.ts";
-import { type Finding, fail } from "../model/finding.ts";
+import { type ClusterPlan, containerPlanOf, containersWithRole } from "../model/clusterPlan.ts";
+import { breaking, type Finding, fail, needing } from "../model/finding.ts";
 import {
-  describeExhaustedConnections,
   type Evidence,
   type GatherOptions,
   membersOf,
+  type NoAnswer,
   primaryOf,
   scopeOf,
 } from "../observe/evidence.ts";
@@ -18,20 +18,22 @@ import type { Connections } from "../postgres/connections.ts";
 import { commandLine } from "../util/commandLine.ts";
 import { textTable } from "../util/textTable.ts";
 import { formatAgo } from "../util/units.ts";
-import { synchronousCommitState, unreachableLeader } from "./checks/cluster.ts";
 import { examine } from "./checks/examine.ts";
+import { unreachableLeader } from "./checks/leader.ts";
+import { diagnose } from "./diagnose.ts";
 import { gather } from "./gather.ts";
+import { describeImpact, type Impact, reasonsDown } from "./impact.ts";
 import { formatLag, renderRemedies } from "./report.ts";
 
 /** What `status --json` prints. */
-export interface Status {
+export interface Status extends Impact {
   readonly stack: string;
   readonly mode: string;
-  /** `down`: clients cannot write. `degraded`: they can, but a check has failed. */
+  /** `down`: clients cannot write. `degraded`: they can, but a check has failed or has no evidence. */
   readonly health: "healthy" | "degraded" | "down";
   /** Why clients cannot write. */
   readonly down: readonly string[];
-  /** The failed checks and the notes, each with its remedy. */
+  /** The failed checks and the notes, each with its remedy. Each root cause precedes its consequences. */
   readonly faults: readonly Finding[];
   readonly members: readonly MemberStatus[];
   /** How old the last backup and the last archived WAL are, and what can be restored. */
@@ -61,26 +63,37 @@ export async function readStatus(
   connections: Connections,
   packages?: GatherOptions["packages"],
 ): Promise<Status> {
+  return (await readStatusWithEvidence(plan, connections, packages)).status;
+}
+
+/** `readStatus`, with the evidence from which the status was derived. */
+export async function readStatusWithEvidence(
+  plan: ClusterPlan,
+  connections: Connections,
+  packages?: GatherOptions["packages"],
+): Promise<{ status: Status; evidence: Evidence }> {
+  const first = await readOnce(plan, connections, packages);
+  // A busy host can miss one timeout. If nothing else is wrong, the cluster is degraded only if that happens twice.
+  const isInconclusive =
+    first.status.health === "degraded" && first.status.faults.every(({ result }) => result !== "bad");
+  return isInconclusive ? readOnce(plan, connections, packages) : first;
+}
+
+async function readOnce(plan: ClusterPlan, connections: Connections, packages: GatherOptions["packages"]) {
   const [evidence, endpoints] = await Promise.all([
     gather(plan, connections, { load: true, packages }).evidence,
     probeEndpoints(plan, plan.port),
   ]);
   const endpoint = firstReachable(endpoints);
-  const down = reasonsDown(evidence, !("noAnswer" in endpoint));
-  if ("noAnswer" in endpoint) {
-    down.push(`clients cannot connect to ${formatEndpoints(plan, plan.port)}: ${endpoint.noAnswer}`);
-  }
-  const certificate =
-    "noAnswer" in endpoint ? undefined : examineValidity(plan, "the certificate", endpoint, evidence.at);
+  const down = isAbsent(evidence)
+    ? [`the cluster has no containers: \`${commandLine("up")} --stack ${plan.stack}\` creates them`]
+    : reasonsDown(evidence, !("noAnswer" in endpoint));
+  if ("noAnswer" in endpoint) down.push(describeUnreachable(plan, endpoint));
   // A cluster without containers has no other faults worth reporting.
   const findings = isAbsent(evidence)
     ? []
-    : [
-        ...(await examineAddress(evidence)),
-        ...examine(evidence),
-        ...(certificate ? [certificate, ...examineEndpoints(evidence, "proxy", plan.port, endpoints)] : []),
-      ];
-  const faults = findings.filter(({ ok, remedy }) => !ok || remedy !== undefined);
+    : [...(await examineAddress(evidence)), ...examine(evidence), ...examineProxies(evidence, endpoints)];
+  const faults = diagnose(plan, findings).filter(({ remedy }) => remedy !== undefined);
   const health = down.length > 0 ? "down" : faults.some(({ ok }) => !ok) ? "degraded" : "healthy";
   const members = Object.keys(evidence.containers).map((name) => {
     const { host } = containerPlanOf(plan, name);
@@ -92,35 +105,36 @@ export async function readStatus(
       ? [`${check}: ${prefix}${detail}`]
       : [];
   });
-  return { stack: plan.stack, mode: plan.mode, health, down, faults, members, backups };
+  const impact = describeImpact(evidence, findings, down);
+  const status: Status = { stack: plan.stack, mode: plan.mode, health, ...impact, down, faults, members, backups };
+  return { status, evidence };
 }
 
 const isAbsent = ({ containers }: Evidence) => Object.values(containers).every(({ state }) => state === "absent");
 
-/**
- * Why clients cannot write to their scope, which in mode logical is the publisher's. `isReachable`: the endpoint
- * accepts connections, so there is a primary, even if it cannot be inspected or is too busy to report its state.
- */
-function reasonsDown(evidence: Evidence, isReachable: boolean): string[] {
-  const { plan } = evidence;
-  if (isAbsent(evidence)) {
-    return [`the cluster has no containers: \`${commandLine("up")} --stack ${plan.stack}\` creates them`];
-  }
-  const scope = clientScope(plan);
-  const { name: primary, server } = primaryOf(evidence, scope) ?? {};
-  const leader = primary ?? membersOf(evidence, scope.name).find(({ role }) => role === "leader")?.name;
-  const exhausted = leader && describeExhaustedConnections(evidence, scope, leader);
-  if (exhausted) return [`no client can log in on ${leader}: ${exhausted}`];
-  if (!server) return isReachable ? [] : ["no node accepts writes"];
-  const { required, connected, blocked } = synchronousCommitState(server);
-  return blocked
-    ? [`commits are blocked on ${primary}; synchronous standbys connected: ${connected} of ${required}`]
-    : [];
+const describeUnreachable = (plan: ClusterPlan, { noAnswer }: NoAnswer) =>
+  `clients cannot connect to ${formatEndpoints(plan, plan.port)}: ${noAnswer}`;
+
+function examineProxies(evidence: Evidence, endpoints: readonly EndpointState[]): Finding[] {
+  const { plan, at } = evidence;
+  const endpoint = firstReachable(endpoints);
+  if (!("noAnswer" in endpoint))
+    return [
+      examineValidity(plan, "the certificate", endpoint, at),
+      ...examineEndpoints(evidence, "proxy", plan.port, endpoints),
+    ];
+  if (endpoint.expired) return [examineValidity(plan, "the certificate", endpoint.expired, at)];
+  const proxies = containersWithRole(plan, "proxy").map(({ name }) => name);
+  const finding = fail("clients", describeUnreachable(plan, endpoint), endpointRemedy(plan, proxies[0]!, endpoint));
+  return [breaking(needing(finding, ...endpointNeeds(plan, proxies)), "logins")];
 }
 
 async function examineAddress({ plan, containers }: Evidence): Promise<Finding[]> {
   const lost = isMultiHost(plan) || containers.proxy?.state === "absent" ? undefined : await checkPublishAddress(plan);
-  return lost ? [fail("address", lost, publishAddressRemedy)] : [];
+  const published = plan.containers
+    .filter(({ ports }) => ports.length > 0)
+    .map(({ name }) => `container ${name}` as const);
+  return lost ? [breaking(fail("address", lost, publishAddressRemedy), ...published)] : [];
 }
 
 function memberStatus(evidence: Evidence, name: string): MemberStatus {
@@ -168,7 +182,7 @@ function memberStatus(evidence: Evidence, name: string): MemberStatus {
   };
 }
 
-export function renderStatus({ stack, mode, health, down, faults, members, backups }: Status): string {
+export function renderStatus({ stack, mode, health, clients, recovery, faults, members, backups }: Status): string {
   const now = Date.now();
   const hasHosts = members.some(({ host }) => host);
   const table = textTable(
@@ -185,10 +199,9 @@ export function renderStatus({ stack, mode, health, down, faults, members, backu
       each.since === null ? "" : formatAgo(now, each.since),
     ]),
   );
-  return [
-    ...(members.length > 0 ? [table] : []),
-    `${stack} (${mode}): ${health}`,
-    ...[...down, ...backups].map((line) => `  ${line}`),
-    ...renderRemedies(faults),
-  ].join("\n");
+  const headline = `${stack} (${mode}): ${health}`;
+  const indent = (lines: readonly string[]) => lines.map((line) => `  ${line}`);
+  if (health === "healthy") return [table, headline, ...indent(backups), ...renderRemedies(faults)].join("\n");
+  const details = members.length > 0 ? ["", table, ...indent(backups)] : [];
+  return [headline, ...indent([clients, recovery]), ...renderRemedies(faults), ...details].join("\n");
 }

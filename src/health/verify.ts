@@ -7,7 +7,9 @@ import { runtimeFeatures } from "../runtime/runtimeFeatures.ts";
 import { clientProbe } from "./checks/clientProbe.ts";
 import { commitProbe } from "./checks/commitProbe.ts";
 import { examine } from "./checks/examine.ts";
+import { diagnose } from "./diagnose.ts";
 import { gather } from "./gather.ts";
+import { describeImpact, reasonsDown } from "./impact.ts";
 import type { Report } from "./report.ts";
 
 const probes = [
@@ -40,13 +42,15 @@ export async function verify(
     const ok = findings.every((finding) => finding.ok);
     const milliseconds = Math.round(performance.now() - start);
     if (ok || (milliseconds > gracePeriodMs && attempt > 1)) {
+      const isReachable = probed.some(({ check, ok }) => check === "clients" && ok);
       return {
         stack: plan.stack,
         mode: plan.mode,
         ok,
         at: new Date(evidence.at).toISOString(),
         milliseconds,
-        findings,
+        ...describeImpact(evidence, findings, reasonsDown(evidence, isReachable)),
+        findings: diagnose(plan, findings),
       };
     }
   }

@@ -1,3 +1,4 @@
+import type { ClusterPlan } from "../model/clusterPlan.ts";
 import { commandLine, logsCommand } from "../util/commandLine.ts";
 
 const minuteSeconds = 60;
@@ -25,9 +26,11 @@ export interface Alert {
   /** The summary. Placeholders: any `{label}`, `{value}`, and the commands `{psql}` and `{log}` for the affected container. */
   readonly says: string;
   readonly remedy: string;
+  /** A more specific remedy for `status`, which knows the stack file. */
+  readonly remedyFor?: (plan: ClusterPlan, labels: Readonly<Record<string, string>>) => string;
 }
 
-/** By alert name. A rule without a remedy refers the operator to `status`. */
+/** By alert name. A rule without a remedy refers the operator to `status`, so a rule with a `metric` needs one. */
 type Rules = Readonly<
   Record<string, Omit<Alert, "name" | "severity" | "unit" | "remedy"> & { readonly remedy?: string }>
 >;
@@ -71,6 +74,11 @@ const inspectSiteLink =
 
 /** The remedy when the pooler uses too many server connections. */
 export const reducePoolSize = "lower `pooling.size`, which applies per role and database";
+
+const sessionPoolFull =
+  "in session mode, each connected client holds one of `pooling.size` connections: raise `pooling.size`, or make the application's pool smaller";
+const transactionPoolFull =
+  "in transaction mode, end the long transactions that `pg_stat_activity` shows, or raise `pooling.size`, and the role's `connectionLimit` if it has one. If the sessions are `idle`, a failed `COPY` is holding them: see docs/how-to/connection-pooling.md";
 
 /** Clients cannot write. */
 const critical: Rules = {
@@ -179,6 +187,7 @@ const warnings: Rules = {
     metric: "primary_site_silent_seconds",
     above: 30,
     says: "{instance} on the standby site has not heard from the primary site for {value}",
+    remedy: "check the hosts of the primary site, and that the sites reach each other at `internalPorts`",
   },
   PostgresSiteLag: {
     check: "site",
@@ -214,12 +223,14 @@ const warnings: Rules = {
     metric: "subscription_stands_seconds",
     above: minuteSeconds,
     says: "the subscription on {instance} is stalled: no changes from the publisher were applied for {value}",
+    remedy: "the log has the error: {log}",
   },
   PostgresSubscriptionCopyFails: {
     check: "subscription",
     metric: "subscription_copy_fails_seconds",
     above: minuteSeconds,
     says: "a table copy on {instance} has been failing for {value}",
+    remedy: "the log has the error: {log}",
   },
   PostgresImportStands: {
     check: "import",
@@ -242,8 +253,9 @@ const warnings: Rules = {
     above: 10,
     lasts: minuteSeconds / 2,
     says: "clients of {user} in {database} have been waiting for {value} for a pooled connection on {instance}",
-    remedy:
-      "end the long transactions that `pg_stat_activity` shows, or raise `pooling.size`, and the role's `connectionLimit` if it has one. If the sessions are `idle`, a failed `COPY` is holding them: see docs/how-to/connection-pooling.md",
+    remedy: `${sessionPoolFull}; ${transactionPoolFull}`,
+    remedyFor: ({ pooling }, { user = "" }) =>
+      pooling?.mode === "session" || pooling?.sessionRoles?.includes(user) ? sessionPoolFull : transactionPoolFull,
   },
   PostgresSlotNearLimit: {
     check: "slot",
@@ -385,7 +397,7 @@ const warnings: Rules = {
     metric: "memory_kills_recent",
     above: 1,
     says: "out of memory on {instance}: the kernel killed {value} processes within ten minutes",
-    remedy: `raise \`resources.memory\`, or reduce the memory that queries use. For details: ${commandLine("status")} --stack {cluster}`,
+    remedy: "raise `resources.memory`, or reduce the memory that queries use. The log names the statements: {log}",
   },
 };
 

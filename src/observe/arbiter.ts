@@ -3,7 +3,7 @@ import { Shell } from "../docker/shell.ts";
 import { serviceAddress } from "../model/addresses.ts";
 import { type ClusterPlan, type ContainerPlan, containersWithRole } from "../model/clusterPlan.ts";
 import { paths } from "../model/paths.ts";
-import { type NoAnswer, noAnswer } from "./evidence.ts";
+import { type NoAnswer, noAnswer, type Reading } from "./evidence.ts";
 
 /** The state of etcd and the sentinel. */
 export interface ArbiterState {
@@ -87,11 +87,12 @@ export interface FastFailoverState {
 const fastFailoverScript = `curl -s --max-time 5 --cacert ${paths.ca} --cert ${paths.certificate} https://localhost:8008/succession; echo
 stat --format %Z ${paths.ca} ${paths.certificate}`;
 
-/** Undefined if the node's Patroni does not respond; other checks report that. */
-export async function readFastFailover(plan: ClusterPlan, node: string): Promise<FastFailoverState | undefined> {
+export async function readFastFailover(plan: ClusterPlan, node: string): Promise<Reading<FastFailoverState>> {
   const { stdout } = await Shell.in(containerOf(plan, node)).run(fastFailoverScript);
   const [response = "", ...times] = stdout.trimEnd().split("\n");
-  return response === "" ? undefined : parseFastFailover(response, times.map(Number));
+  return response === ""
+    ? { noAnswer: "Patroni did not respond within 5 s" }
+    : parseFastFailover(response, times.map(Number));
 }
 
 /**

@@ -8,6 +8,7 @@ import { ServerUnavailable } from "../postgres/connections.ts";
 import type { Member, PatroniView } from "../postgres/patroni.ts";
 import type { ArbiterState, FastFailoverState } from "./arbiter.ts";
 import type { Crash } from "./crashes.ts";
+import type { Deployment } from "./deployment.ts";
 import type { Metrics } from "./metrics.ts";
 import type { Server } from "./server.ts";
 import type { SessionSummary } from "./sessions.ts";
@@ -25,13 +26,15 @@ export interface Evidence {
   readonly patroni: Readonly<Record<string, PatroniView | NoAnswer>>;
   readonly arbiter: ArbiterState | NoAnswer;
   /** By node. */
-  readonly fastFailover?: Readonly<Record<string, FastFailoverState | NoAnswer | undefined>>;
+  readonly fastFailover?: Readonly<Record<string, Reading<FastFailoverState>>>;
   /** By node or arbiter: the space on the disk that holds its data. */
   readonly diskSpace?: Readonly<Record<string, DiskSpace | undefined>>;
   /** By scope: what `up` would repair on the primary. */
   readonly drift?: Readonly<Record<string, readonly (string | Finding)[] | NoAnswer>>;
-  /** Files in /etc/postgres-cluster that differ from what `up` wrote, by the container in which they were checked. */
-  readonly damagedFiles?: Readonly<Record<string, readonly string[]>>;
+  /** What `up` has deployed to each host, by the container that was asked. */
+  readonly deployments?: Readonly<Record<string, Reading<Deployment>>>;
+  /** The errors of readings that are left out of the other fields. */
+  readonly failures?: readonly NoAnswer[];
   /** By node: its server's crashes of the last hour. */
   readonly crashes?: Readonly<Record<string, readonly Crash[]>>;
   /** The metrics that the containers export. Undefined if not requested: load is no reason to refuse an edit. */
@@ -52,10 +55,15 @@ export interface GatherOptions {
   readonly packages?: Packages | Promise<Packages | undefined> | undefined;
 }
 
+/** A value, or why it could not be read. Evidence with a `NoAnswer` anywhere never counts as healthy. */
+export type Reading<T> = T | NoAnswer;
+
 export interface NoAnswer {
   readonly noAnswer: string;
   /** Set if a node's container is running: its server does not accept connections, or has no free connection. */
   readonly server?: "unavailable" | "full";
+  /** The errors that an unavailable server has logged since its container started. */
+  readonly logErrors?: readonly string[];
 }
 
 export interface ContainerState {
@@ -97,6 +105,10 @@ export function describeExhaustedConnections(evidence: Evidence, scope: ScopePla
 /** The command that reloads a node's configuration. It sends a signal, so it also works with an invalid certificate. */
 export const reloadCommand = ({ plan }: Evidence, node: string): string =>
   `${dockerCommand(plan, "exec", node)} kill -HUP 1`;
+
+/** The remedy for a hung container. A hung process does not exit by itself, so this shortens Docker's stop timeout. */
+export const restartRemedy = (plan: ClusterPlan, name: string): string =>
+  `if this persists: \`${dockerCommand(plan, "restart -t 10", name)}\``;
 
 /** The nodes of a scope that accept writes. */
 export const writableNodes = (evidence: Pick<Evidence, "servers">, { nodes }: ScopePlan): string[] =>

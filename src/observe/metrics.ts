@@ -1,7 +1,7 @@
 import { containerOf } from "../docker/clusterContainers.ts";
 import { ignoreNotRunning } from "../docker/container.ts";
 import { Shell } from "../docker/shell.ts";
-import type { ClusterPlan } from "../model/clusterPlan.ts";
+import { type ClusterPlan, type ContainerPlan, containerPlanOf } from "../model/clusterPlan.ts";
 import { paths } from "../model/paths.ts";
 
 /** One sample of a `postgres_cluster_*` metric. `name` is without that prefix. */
@@ -14,22 +14,32 @@ export interface Metric {
 /** By container. */
 export type Metrics = Readonly<Record<string, readonly Metric[]>>;
 
-/** Leaves out containers that do not respond. A container of an earlier release has no such metrics. */
+/** The containers with `postgres_cluster_*` metrics. The arbiters and proxies export only etcd's and HAProxy's. */
+export const exportersOf = (plan: ClusterPlan): ContainerPlan[] =>
+  plan.containers.filter(({ role, metrics }) => metrics && !metrics.open && role !== "arbiter");
+
+/** The backup container lists its repository, which may be a distant bucket. */
+export const metricsTimeoutSeconds = (role: string): number => (role === "backup" ? 60 : 5);
+
+/** Leaves out containers that do not respond; `examineMissingMetrics` reports them. */
 export async function readMetrics(plan: ClusterPlan): Promise<Metrics> {
-  // The arbiters and proxies export only etcd's and HAProxy's metrics.
-  const exporters = plan.containers.filter(({ role, metrics }) => metrics && !metrics.open && role !== "arbiter");
-  const entries = exporters.map(async ({ name, metrics }) => {
+  const entries = exportersOf(plan).map(async ({ name, metrics }) => {
     const text = await fetchInContainer(plan, name, `${metrics!.port}/metrics`);
-    return text ? [[name, parseMetrics(text)]] : [];
+    return text === undefined ? [] : [[name, parseMetrics(text)]];
   });
   return Object.fromEntries((await Promise.all(entries)).flat());
 }
 
-/** GETs `portAndPath` inside a container, authenticated by the cluster's certificate. Empty if there is no response. */
-export async function fetchInContainer(plan: ClusterPlan, name: string, portAndPath: string): Promise<string> {
-  const script = `curl -sf --max-time 5 --cacert ${paths.ca} --cert ${paths.certificate} "https://localhost:$1"`;
+/** GETs `portAndPath` inside a container, authenticated by the cluster's certificate. Undefined if there is no response. */
+export async function fetchInContainer(
+  plan: ClusterPlan,
+  name: string,
+  portAndPath: string,
+): Promise<string | undefined> {
+  const seconds = metricsTimeoutSeconds(containerPlanOf(plan, name).role);
+  const script = `curl -sf --max-time ${seconds} --cacert ${paths.ca} --cert ${paths.certificate} "https://localhost:$1"`;
   const result = await Shell.in(containerOf(plan, name)).run(script, portAndPath).catch(ignoreNotRunning);
-  return result?.stdout ?? "";
+  return result?.exitCode === 0 ? result.stdout : undefined;
 }
 
 /** Parses Prometheus's text exposition format. */

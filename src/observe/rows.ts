@@ -1,7 +1,7 @@
 import { containerOf } from "../docker/clusterContainers.ts";
 import { Shell } from "../docker/shell.ts";
 import { type ClusterPlan, clientScope } from "../model/clusterPlan.ts";
-import { type Finding, note } from "../model/finding.ts";
+import { type Finding, unknown } from "../model/finding.ts";
 import { psqlSession } from "../postgres/connections.ts";
 import { logsCommand } from "../util/commandLine.ts";
 import { UserError } from "../util/userError.ts";
@@ -34,7 +34,7 @@ export async function readRows<Row>(
   );
 }
 
-/** Maps each row to findings. A database that is missing or does not respond gives only a note; another check reports the fault. */
+/** Maps each row to findings. The result is unknown for a database that is missing or does not respond. */
 export const judgeRows = <Row>(
   check: string,
   plan: ClusterPlan,
@@ -44,7 +44,7 @@ export const judgeRows = <Row>(
   results.flatMap(({ node, database, rows }) =>
     "noAnswer" in rows
       ? [
-          note(
+          unknown(
             check,
             `the check was skipped for database ${database}: ${rows.noAnswer}`,
             logsCommand(plan.stack, node),

@@ -8,7 +8,9 @@ import type { Container } from "../docker/container.ts";
 import { describeContainerFailure } from "../docker/logErrors.ts";
 import { Shell } from "../docker/shell.ts";
 import { reconcileLogical } from "../features/logical/reconcile.ts";
-import type { Report } from "../health/report.ts";
+import { groupByRootCause } from "../health/diagnose.ts";
+import { type Report, renderRemedies } from "../health/report.ts";
+import { readStatus } from "../health/status.ts";
 import { verify } from "../health/verify.ts";
 import { type ClusterPlan, isClientScope } from "../model/clusterPlan.ts";
 import type { Secrets } from "../model/secrets.ts";
@@ -36,7 +38,9 @@ export async function reconcileCluster(
   await Promise.all(
     plan.scopes.map(async (scope) => {
       const patroni = new Patroni(plan, scope);
-      const primary = await awaitMembers(plan, patroni);
+      const primary = await awaitMembers(plan, patroni).catch((error) =>
+        rethrowWithDiagnosis(error, fullPlan, connections),
+      );
       const { resources } = plan.nodes.find(({ scope: nodeScope }) => nodeScope === scope.name)!;
       const container = patroni.container(primary);
       const { engine } = container;
@@ -72,6 +76,20 @@ export async function reconcileCluster(
   if (plan.logical) await reconcileLogical(plan, plan.logical, connections);
   recordData(plan.stack, plan.database);
   return verify(fullPlan, secrets, connections);
+}
+
+/** Adds what `status` knows to the error of a cluster that does not come up. */
+async function rethrowWithDiagnosis(error: unknown, plan: ClusterPlan, connections: Connections): Promise<never> {
+  if (!(error instanceof UserError)) throw error;
+  const { clients, recovery, faults } = await readStatus(plan, connections).catch(() => Promise.reject(error));
+  // The error already describes the nodes that are not up, and advising `up` would be circular.
+  const causes = groupByRootCause(faults).filter(
+    ({ finding }) =>
+      finding.result === "bad" && !finding.repairedByUp && !["container", "leader"].includes(finding.check),
+  );
+  const explained = causes.filter(({ consequences }) => consequences.length > 0);
+  const diagnosis = renderRemedies(explained.flatMap(({ finding, consequences }) => [finding, ...consequences]));
+  throw new UserError([clients, recovery, ...diagnosis, "", error.message].join("\n"));
 }
 
 const isPrimaryQuery = "select where not pg_is_in_recovery()";

@@ -28,6 +28,7 @@ export async function findDrift(
       .map((node) => reconcileCpuLimit(containerOf(plan, node.name), node, record).catch(ignoreUnreachableHost)),
   ]);
   // The server may be frozen, or a catalogue locked.
-  const timeout = delay(10_000, { noAnswer: "timed out after 10 s" }, { ref: false });
+  const seconds = 20 + 2 * plan.databases.length;
+  const timeout = delay(1000 * seconds, { noAnswer: `timed out after ${seconds} s` }, { ref: false });
   return Promise.race([dryRun.then(() => drift, noAnswer), timeout]);
 }

@@ -7,3 +7,9 @@ export function follow(cluster: TestCluster, report: string, words: string): Pro
   expect(command, report).toBeDefined();
   return cluster.paste(command!);
 }
+
+/** The first command of the first remedy in a report; undefined if that remedy has no command. */
+export function firstRemedy(report: string): string | undefined {
+  const [remedy = ""] = /What to do: .*/.exec(report) ?? [];
+  return /(?:npm run|sudo|docker) [^`]*/.exec(remedy)?.[0];
+}

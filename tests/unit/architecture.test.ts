@@ -48,7 +48,8 @@ test("a folder imports only from lower layers, and no feature imports another", 
 
 test("no folder is part of an import cycle, at any depth", () => {
   // The files that lie directly in a folder with subfolders count one by one.
-  const hasSubfolders = (folder: string) => imports.some(({ file }) => dirname(file).startsWith(`${folder}/`));
+  const folders = [...new Set(imports.map(({ file }) => dirname(file)))];
+  const hasSubfolders = (folder: string) => folders.some((each) => each.startsWith(`${folder}/`));
   const nodeOf = (file: string) => (hasSubfolders(dirname(file)) ? file : dirname(file));
   let edges = internal.map(({ file, target }) => [nodeOf(file), nodeOf(target)]).filter(([from, to]) => from !== to);
   for (let before = 0; before !== edges.length; ) {

@@ -2,6 +2,7 @@ import { hash } from "node:crypto";
 import type { FileEntry } from "../../docker/container.ts";
 import type { JobContainer } from "../../docker/job.ts";
 import { paths } from "../../model/paths.ts";
+import { imageComment } from "../../observe/deployment.ts";
 
 type TextFile = Extract<FileEntry, { text: string }>;
 
@@ -31,10 +32,14 @@ export async function compareFiles(job: JobContainer, declared: readonly TextFil
   };
 }
 
-/** Records the files' checksums once all containers have loaded them. The checksums also let `up` detect damaged files. */
-export async function recordLoadedFiles(job: JobContainer, declared: readonly TextFile[]): Promise<void> {
+/** Records the files' checksums once all containers have loaded them. By these, and `image`, `status` finds damaged files and outdated hosts. */
+export async function recordLoadedFiles(
+  job: JobContainer,
+  declared: readonly TextFile[],
+  image: string,
+): Promise<void> {
   const lines = declared.map((file) => `${hashOf(file)}  ${file.path}\n`);
-  await job.container.putFile(paths.checksums, lines.join(""));
+  await job.container.putFile(paths.checksums, `${imageComment}${image}\n${lines.join("")}`);
 }
 
 const hashOf = ({ text }: TextFile): string => hash("sha256", text);

@@ -1,6 +1,6 @@
 import type { X509Certificate } from "node:crypto";
 import type { ClusterPlan } from "../../model/clusterPlan.ts";
-import { type Finding, fail, pass } from "../../model/finding.ts";
+import { breaking, type Finding, fail, pass } from "../../model/finding.ts";
 import { limits } from "../../observe/alerts.ts";
 import { commandLine } from "../../util/commandLine.ts";
 
@@ -20,7 +20,13 @@ export function examineValidity(plan: ClusterPlan, subject: string, { from, to }
   const days = Math.floor((to - now) / 86_400_000);
   if (to - now < limits.certificate * (to - from)) {
     const when = days < 0 ? "has expired" : `expires in ${days} day${days === 1 ? "" : "s"}`;
-    return fail("certificate", `${subject} ${when}`, `\`${commandLine("up")} --stack ${plan.stack}\` renews it`);
+    const finding = fail(
+      "certificate",
+      `${subject} ${when}`,
+      `\`${commandLine("up")} --stack ${plan.stack}\` renews it`,
+    );
+    const networks = plan.containers.map(({ name }) => `network ${name}` as const);
+    return days < 0 ? breaking(finding, "writes", "etcd", ...networks) : finding;
   }
   return pass("certificate", `${subject} is valid for ${days} day${days === 1 ? "" : "s"}`);
 }

@@ -1,8 +1,7 @@
 import pg from "pg";
 import type { ClusterPlan } from "../../model/clusterPlan.ts";
-import type { NoAnswer } from "../../observe/evidence.ts";
-import { examineValidity, type Validity } from "../pki/validity.ts";
-import { explainFailure, peerValidity, probeClientConfig } from "./loginProbe.ts";
+import type { Validity } from "../pki/validity.ts";
+import { explainFailure, type LoginFailure, peerValidity, probeClientConfig } from "./loginProbe.ts";
 
 /** The address of a host that accepts clients on `port`; the first host's if none does. */
 export async function findReachableHost(plan: ClusterPlan, port = plan.port): Promise<string> {
@@ -20,7 +19,7 @@ export const probeAnyEndpoint = async (plan: ClusterPlan, port: number): Promise
   firstReachable(await probeEndpoints(plan, port));
 
 /** The validity period of the certificate at a reachable endpoint, or the connection error. */
-export type EndpointState = Validity | NoAnswer;
+export type EndpointState = Validity | LoginFailure;
 
 export const firstReachable = (all: readonly EndpointState[]): EndpointState =>
   all.find((each) => !("noAnswer" in each)) ?? all[0]!;
@@ -42,7 +41,7 @@ export async function probeHost(plan: ClusterPlan, port: number, host: string): 
     // The certificate is only inspected, not verified: the CA is a secret in the stack's state.
     ssl: { rejectUnauthorized: false },
     password: () => {
-      atPasswordRequest = unlessExpired(plan, peerValidity(client));
+      atPasswordRequest = unlessExpired(peerValidity(client));
       client.connection.stream.end(); // the server would log a Terminate message as a failed authentication
       throw new Error("the probe sends no password");
     },
@@ -50,18 +49,14 @@ export async function probeHost(plan: ClusterPlan, port: number, host: string): 
   client.on("error", () => {});
   try {
     await client.connect();
-    return unlessExpired(plan, peerValidity(client)); // no password was requested; the access check reports that
+    return unlessExpired(peerValidity(client)); // no password was requested; the access check reports that
   } catch (error) {
-    if (atPasswordRequest) return atPasswordRequest;
-    const { noAnswer, remedy } = await explainFailure(plan, error);
-    return { noAnswer: [noAnswer, remedy].filter(Boolean).join(": ") };
+    return atPasswordRequest ?? (await explainFailure(plan, host, error));
   } finally {
     await client.end().catch(() => {});
   }
 }
 
 /** Clients reject an expired certificate, so such an endpoint counts as unreachable. */
-function unlessExpired(plan: ClusterPlan, validity: Validity): EndpointState {
-  const { ok, detail, remedy } = examineValidity(plan, "the certificate", validity, Date.now());
-  return ok || validity.to > Date.now() ? validity : { noAnswer: `${detail}: ${remedy}` };
-}
+const unlessExpired = (validity: Validity): EndpointState =>
+  validity.to > Date.now() ? validity : { noAnswer: "the certificate has expired", expired: validity };

@@ -2,7 +2,6 @@ import type { TLSSocket } from "node:tls";
 import pg from "pg";
 import { engineAt } from "../../docker/engine.ts";
 import { machineHasAddress } from "../../docker/ports.ts";
-import { clientHost } from "../../model/addresses.ts";
 import type { ClusterPlan } from "../../model/clusterPlan.ts";
 import { isLoopback } from "../../model/guarantees.ts";
 import { type NoAnswer, noAnswer } from "../../observe/evidence.ts";
@@ -18,6 +17,8 @@ export interface LoginFailure extends NoAnswer {
   readonly remedy?: string;
   /** The role has reached its connection limit. PostgreSQL checks that limit only after it has accepted the password. */
   readonly isAtLimit?: true;
+  /** Set if the server's certificate has expired. */
+  readonly expired?: Validity;
 }
 
 export interface LoginSuccess {
@@ -48,7 +49,7 @@ export async function tryLogin(plan: ClusterPlan, config: pg.ClientConfig): Prom
       return { ...rows[0], certificate: peerValidity(client) };
     });
   } catch (error) {
-    return explainFailure(plan, error);
+    return explainFailure(plan, config.host!, error);
   }
 }
 
@@ -60,18 +61,15 @@ const codesRepairedByUp = ["CERT_HAS_EXPIRED", "28P01"];
  * elsewhere, such as in a CI job's container. That is the case if the gateway of the cluster's network is not an
  * address of this machine.
  */
-export async function explainFailure(plan: ClusterPlan, error: unknown): Promise<LoginFailure> {
-  const { publishAddress, network } = plan;
+export async function explainFailure(plan: ClusterPlan, host: string, error: unknown): Promise<LoginFailure> {
+  const { network } = plan;
   const result = noAnswer(error);
   const { code, routine, syscall } = error as pg.DatabaseError & NodeJS.ErrnoException;
   if (codesRepairedByUp.includes(code ?? "")) return { ...result, remedy: upRepairsText(plan) };
   if (code === "53300" && routine === "InitializeSessionUserId") return { ...result, isAtLimit: true };
-  const host = clientHost(publishAddress);
-  if (
-    plan.allow &&
-    !isLoopback(host) &&
-    /Connection terminated unexpectedly|ECONNRESET|login rejected|no pg_hba/.test(result.noAnswer)
-  )
+  const isRefused = /Connection terminated unexpectedly|ECONNRESET|login rejected|no pg_hba/.test(result.noAnswer);
+  // The Docker host itself is always allowed.
+  if (plan.allow && isRefused && !(await machineHasAddress(host)))
     return { ...result, remedy: "check that `allow` has the address of the machine that runs this command" };
   if (syscall !== "connect" || !isLoopback(host)) return result;
   const details = await engineAt().getNetwork(network).inspect().catch(noAnswer);

@@ -2,8 +2,8 @@ import type { RuntimeFeature } from "../../cluster/runtimeFeature.ts";
 import { containerOf } from "../../docker/clusterContainers.ts";
 import { ignoreNotRunning } from "../../docker/container.ts";
 import { type ClusterPlan, type ContainerPlan, dockerCommand } from "../../model/clusterPlan.ts";
-import { fail, note, pass } from "../../model/finding.ts";
-import { noAnswer } from "../../observe/evidence.ts";
+import { fail, note, pass, unknown } from "../../model/finding.ts";
+import { noAnswer, restartRemedy } from "../../observe/evidence.ts";
 import type { Probe } from "../../observe/probe.ts";
 import { pluralize } from "../../util/units.ts";
 import { covers } from "./feature.ts";
@@ -57,7 +57,7 @@ const refusalProbe: Probe<readonly { readonly name: string; readonly error: stri
           return pass("allow", "refuses an address that is not allowed", name);
         if (error.includes("no password supplied"))
           return fail("allow", "admits an address that is not allowed", dockerCommand(plan, "restart", name), name);
-        return fail("allow", `could not be tested: ${error}`, "resolve the other failed checks first", name);
+        return unknown("allow", `could not be tested: ${error}`, restartRemedy(plan, name), name);
       }),
 };
 

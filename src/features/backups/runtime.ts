@@ -5,7 +5,7 @@ import { containerOf } from "../../docker/clusterContainers.ts";
 import { findHost } from "../../model/addresses.ts";
 import { type ClusterPlan, containerPlanOf, dockerCommand, type ScopePlan } from "../../model/clusterPlan.ts";
 import { stackConfigPath } from "../../model/clusterSpec.ts";
-import { type Finding, fail, pass } from "../../model/finding.ts";
+import { type Finding, fail, needing, pass, unknown } from "../../model/finding.ts";
 import { internalHostName } from "../../model/paths.ts";
 import { limits } from "../../observe/alerts.ts";
 import { type Evidence, type NoAnswer, noAnswer, type Primary, primaryOf } from "../../observe/evidence.ts";
@@ -48,7 +48,7 @@ export function examineBackups(evidence: Evidence): Finding[] {
   // A backup container that is not running is reported by the container check.
   const isUnresponsive = "noAnswer" in backups && evidence.containers.backup?.state === "running";
   const unresponsive = isUnresponsive
-    ? [fail("backup", backups.noAnswer, logsCommand(plan.stack, backups.failedContainer ?? "backup"))]
+    ? [unknown("backup", backups.noAnswer, logsCommand(plan.stack, backups.failedContainer ?? "backup"))]
     : [];
   const findings = plan.scopes.flatMap((scope) => {
     const primary = primaryOf(evidence, scope);
@@ -71,7 +71,11 @@ function examineLatest(
   label?: string,
 ): Finding {
   const { stack, backups: { repository } = {} } = plan;
-  if (fault && failures > limits.backupFailures) return fail("backup", fault, remedyFor(code, plan, scope), label);
+  if (fault && failures > limits.backupFailures) {
+    const finding = fail("backup", fault, remedyFor(code, plan, scope), label);
+    // A fault with a code is the repository's own.
+    return code ? finding : needing(finding, "writes");
+  }
   const newest = backups.at(-1);
   if (newest === undefined) return pass("backup", `the first backup is under way${doing ? `: ${doing}` : ""}`, label);
   const damageList = damage.slice(0, 3).join(", ");
@@ -176,7 +180,8 @@ function examineWalArchive(state: ScopeBackups, { name: node, server }: Primary,
   const { newestWal } = state;
   if (last !== null && newestWal !== undefined && walFileNumber(last) > walFileNumber(newestWal) + 1) {
     const detail = `the WAL archive has a gap after ${newestWal}: backups were turned off, or the repository was unreachable for too long`;
-    if (state.doing) return pass("archive", `${detail}; the next backup is under way: ${state.doing}`, node);
+    if (state.doing)
+      return { ...pass("archive", `${detail}; the next backup is under way: ${state.doing}`, node), code: "gap" };
     const remedy = `\`${commandLine("backup")} --stack ${stack}\`: point-in-time recovery works again from that backup on`;
     return fail("archive", detail, remedy, node);
   }

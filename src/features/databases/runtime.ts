@@ -3,7 +3,7 @@ import { type Database, listSwitchoverLosses, readDatabases } from "../../cluste
 import type { RuntimeFeature } from "../../cluster/runtimeFeature.ts";
 import { containerOf } from "../../docker/clusterContainers.ts";
 import { psqlOnPrimary, type ScopePlan } from "../../model/clusterPlan.ts";
-import { type Finding, fail, pass } from "../../model/finding.ts";
+import { type Finding, fail, pass, unknown } from "../../model/finding.ts";
 import {
   describeExhaustedConnections,
   type Evidence,
@@ -56,7 +56,7 @@ function examineDatabases(evidence: Evidence, scope: ScopePlan): Finding[] {
     return [];
   const psql = psqlOnPrimary(evidence.plan, primary);
   if ("noAnswer" in observed)
-    return [fail("databases", observed.noAnswer, logsCommand(evidence.plan.stack, primary), primary)];
+    return [unknown("databases", observed.noAnswer, logsCommand(evidence.plan.stack, primary), primary)];
   return observed.flatMap((database) => {
     const { name, outdated, collations } = database;
     const losses = scope.nodes.length > 1 ? listSwitchoverLosses(database, psql) : [];

@@ -2,13 +2,14 @@ import type { Client } from "pg";
 import type { RuntimeFeature } from "../../cluster/runtimeFeature.ts";
 import type { Container } from "../../docker/container.ts";
 import type { ClusterPlan } from "../../model/clusterPlan.ts";
-import { type Finding, fail, note, pass, upRepairs } from "../../model/finding.ts";
+import { type Finding, fail, note, pass, unknown, upRepairs } from "../../model/finding.ts";
 import { type NoAnswer, noAnswer } from "../../observe/evidence.ts";
 import type { Probe } from "../../observe/probe.ts";
 import type { Connections } from "../../postgres/connections.ts";
 import type { Blocker } from "../../replication/lockWaits.ts";
 import { hasValidSlot, waitForCatchUp } from "../../replication/subscription.ts";
 import { outOfWorkerSlots, parseWorkerErrors, type WorkerError } from "../../replication/workerErrors.ts";
+import { logsCommand } from "../../util/commandLine.ts";
 import { pluralize } from "../../util/units.ts";
 import { UserError } from "../../util/userError.ts";
 import { compareTables, type TableComparison } from "./compareRows.ts";
@@ -111,10 +112,10 @@ const replicationProbe: Probe<ProbeResult | undefined> = {
     return [
       ...unwritable.map((problem) => fail("publications", problem, "follow the hint in the message", publisher)),
       ...unchecked.map((error) =>
-        note(
+        unknown(
           "publications",
           `could not be checked: ${error}`,
-          "see the other findings, then run `verify` again",
+          `if this persists, see the log: ${logsCommand(plan.stack, publisher)}`,
           publisher,
         ),
       ),
@@ -127,7 +128,7 @@ const replicationProbe: Probe<ProbeResult | undefined> = {
       })),
       ...subscribers.flatMap((each) =>
         "noAnswer" in each
-          ? [fail("subscription", each.noAnswer, upRepairs(plan), each.node)]
+          ? [unknown("subscription", each.noAnswer, upRepairs(plan), each.node)]
           : isReported(each)
             ? []
             : judgeSubscriber(plan, each),

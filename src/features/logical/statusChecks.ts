@@ -2,13 +2,14 @@ import type { Client } from "pg";
 import { containerOf } from "../../docker/clusterContainers.ts";
 import type { Container } from "../../docker/container.ts";
 import type { ClusterPlan } from "../../model/clusterPlan.ts";
-import { type Finding, fail, note, remedyText, upRepairs } from "../../model/finding.ts";
+import { type Finding, fail, remedyText, unknown, upRepairs } from "../../model/finding.ts";
 import { alerts } from "../../observe/alerts.ts";
 import { type Evidence, type NoAnswer, noAnswer, writableNodes } from "../../observe/evidence.ts";
 import { withConnection } from "../../postgres/connections.ts";
 import { type Blocker, blockersQuery } from "../../replication/lockWaits.ts";
 import { hasValidSlot } from "../../replication/subscription.ts";
 import { describeWorkerError, parseWorkerErrors, type WorkerError } from "../../replication/workerErrors.ts";
+import { commandLine } from "../../util/commandLine.ts";
 import { formatSpan } from "../../util/units.ts";
 import { untilOrTimeout } from "../../util/until.ts";
 import { ddlTriggersEnabled } from "./install.ts";
@@ -79,8 +80,8 @@ export function examineSubscriptions(evidence: Pick<Evidence, "plan" | "subscrip
   const { plan, subscriptions, metrics } = evidence;
   if (subscriptions === undefined) return [];
   if ("noAnswer" in subscriptions) {
-    const remedy = "resolve the other findings, then check again";
-    return [note("subscriptions", `not checked: ${subscriptions.noAnswer}`, remedy)];
+    const remedy = `if this persists, see the logs: ${commandLine("logs")} --stack ${plan.stack}`;
+    return [unknown("subscriptions", `not checked: ${subscriptions.noAnswer}`, remedy)];
   }
   const publishRemedy = upRepairs(plan, "; if the table was renamed or dropped, edit `publications` first");
   const noDdl = "schema changes are not replicated: an event trigger postgres_cluster_* was dropped or disabled";

@@ -8,15 +8,9 @@ import {
   tryForbiddenLogin,
   tryLogin,
 } from "../../cluster/proxy/loginProbe.ts";
-import { examineEndpoints } from "../../cluster/proxy/unreachableEndpoints.ts";
-import {
-  type ClusterPlan,
-  type ContainerPlan,
-  clientScope,
-  containersWithRole,
-  dockerCommand,
-} from "../../model/clusterPlan.ts";
-import { type Finding, fail, note, pass } from "../../model/finding.ts";
+import { endpointNeeds, endpointRemedy, examineEndpoints } from "../../cluster/proxy/unreachableEndpoints.ts";
+import { type ClusterPlan, type ContainerPlan, clientScope, containersWithRole } from "../../model/clusterPlan.ts";
+import { breaking, type Finding, fail, needing, note, pass } from "../../model/finding.ts";
 import type { Secrets } from "../../model/secrets.ts";
 import { type Evidence, writableNodes } from "../../observe/evidence.ts";
 import type { Probe } from "../../observe/probe.ts";
@@ -75,11 +69,14 @@ export function examinePooler(evidence: Evidence, pooler: Pooler, endpoints: rea
   if (pools.length === 0 || writableNodes(evidence, scope).length === 0) return [];
   const address = formatEndpoints(plan, pooler.port);
   if ("noAnswer" in result) {
+    const names = pools.map(({ name }) => name);
+    const detail = `clients cannot connect at ${address}: ${result.noAnswer}`;
     // The pooler relays the server's errors, and in that case a restart would only disconnect the working clients.
-    const remedy = `fix the other findings first, and check again; if the problem persists: ${dockerCommand(plan, "restart", pools[0]!.name)}`;
-    return [fail("pool", `clients cannot connect at ${address}: ${result.noAnswer}`, remedy)];
+    const needs = endpointNeeds(plan, names, pooler.routesTo);
+    const finding = needing(fail("pool", detail, endpointRemedy(plan, names[0]!, result)), ...needs, "databases");
+    return [breaking(finding, `network ${names[0]}`)];
   }
-  const unreachable = examineEndpoints(evidence, pooler.name, pooler.port, endpoints);
+  const unreachable = examineEndpoints(evidence, pooler.name, pooler.port, endpoints, pooler.routesTo);
   return [
     ...(unreachable.length > 0 ? unreachable : [pass("pool", `clients can connect at ${address}`)]),
     examineValidity(plan, "the pooler's certificate", result, at),

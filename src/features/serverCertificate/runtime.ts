@@ -6,7 +6,7 @@ import { probeTimeoutMs } from "../../cluster/proxy/loginProbe.ts";
 import type { RuntimeFeature } from "../../cluster/runtimeFeature.ts";
 import { type Address, findHost, hostAndPort } from "../../model/addresses.ts";
 import type { ClusterPlan } from "../../model/clusterPlan.ts";
-import { fail, pass } from "../../model/finding.ts";
+import { fail, needing, pass, reaching, unknown } from "../../model/finding.ts";
 import { type NoAnswer, noAnswer } from "../../observe/evidence.ts";
 import type { Probe } from "../../observe/probe.ts";
 import { commandLine } from "../../util/commandLine.ts";
@@ -50,9 +50,12 @@ const probe: Probe<readonly (readonly [address: string, X509Certificate | NoAnsw
   judge: (results, { plan }) =>
     results.map(([address, found]) => {
       const { name } = plan.serverCertificate!;
-      const remedy = `fix the other findings first; if there are none: ${commandLine("up")} --stack ${plan.stack}`;
+      const remedy = `${commandLine("up")} --stack ${plan.stack}`;
       if ("noAnswer" in found)
-        return fail("certificate", `no TLS handshake for ${name} at ${address}: ${found.noAnswer}`, remedy);
+        return needing(
+          unknown("certificate", `no TLS handshake for ${name} at ${address}: ${found.noAnswer}`, remedy),
+          ...plan.containers.flatMap((each) => reaching(each.name)),
+        );
       return found.checkHost(name)
         ? pass("certificate", `${address} presents the certificate for ${name}`)
         : fail("certificate", `${address} does not present the certificate for ${name}`, remedy);

@@ -3,11 +3,12 @@ import type { PrimaryContext, Repair, RuntimeFeature } from "../../cluster/runti
 import { closeToClients, readUpgradeState, setUpgradeState } from "../../cluster/upgradeState.ts";
 import { containerOf } from "../../docker/clusterContainers.ts";
 import type { ClusterPlan, ScopePlan } from "../../model/clusterPlan.ts";
-import { type Finding, fail, pass } from "../../model/finding.ts";
+import { breaking, type Finding, fail, pass, unknown } from "../../model/finding.ts";
 import { versionOf } from "../../model/postgres/versions.ts";
 import { type Evidence, noAnswer, writableNodes } from "../../observe/evidence.ts";
 import { dropSlot } from "../../replication/subscription.ts";
 import { describeWorkerError, parseWorkerErrors } from "../../replication/workerErrors.ts";
+import { logsCommand } from "../../util/commandLine.ts";
 import { say } from "../../util/progress.ts";
 import { formatBytes } from "../../util/units.ts";
 import { UserError } from "../../util/userError.ts";
@@ -28,24 +29,26 @@ export const upgrade: RuntimeFeature = {
     const findings = plan.scopes
       .filter(({ follows }) => follows)
       .map((scope) => {
-        const unknown = (reason: string) => [
-          pass(
+        const unchecked = (reason: string) => [
+          unknown(
             "upgrade",
             `could not check replication from the other PostgreSQL version: ${reason}`,
+            `if this persists, see the log: ${logsCommand(plan.stack, scope.nodes[0]!)}`,
             scope.nodes.join(", "),
           ),
         ];
         const expired = new Promise<Finding[]>((resolve) =>
-          setTimeout(resolve, 10_000, unknown("no answer within 10 s")).unref(),
+          setTimeout(resolve, 10_000, unchecked("no answer within 10 s")).unref(),
         );
         return Promise.race([
-          checkReplication(plan, scope, servers).catch((error) => unknown(noAnswer(error).noAnswer)),
+          checkReplication(plan, scope, servers).catch((error) => unchecked(noAnswer(error).noAnswer)),
           expired,
         ]);
       });
     return { upgrade: (await Promise.all(findings)).flat() };
   },
-  examine: (evidence) => evidence.upgrade ?? [],
+  // Only `status` and `verify` ask for metrics. `up` does not depend on this replication, and `upgrade` runs `up` to repair it.
+  examine: ({ upgrade = [], metrics }) => upgrade.filter(({ result }) => metrics || result !== "unknown"),
   reconcile: reconcileUpgrade,
 };
 
@@ -61,7 +64,12 @@ async function checkReplication(plan: ClusterPlan, scope: ScopePlan, servers: Ev
   await using from = new Server(containerOf(plan, sourceNode));
   await using to = new Server(containerOf(plan, targetNode));
   if ((await readUpgradeState(await from.client())).entrance === "closed")
-    return [fail("upgrade", "closed to clients: a cutover has not finished", resumeAdvice(plan), sourceNode)];
+    return [
+      breaking(
+        fail("upgrade", "closed to clients: a cutover has not finished", resumeAdvice(plan), sourceNode),
+        "writes",
+      ),
+    ];
   const version = versionOf(plan.nodes.find(({ name }) => name === targetNode)!);
   const remedy = `unless it is already running, run this to compare both versions and copy the databases that differ: \`${upgradeCommand(plan.stack)} --to ${version}\``;
   const lagQuery = `select (pg_current_wal_lsn() - write_lsn)::float8 from pg_replication_slots join pg_stat_replication on pid = active_pid where slot_name = $1`;

@@ -11,11 +11,11 @@ import {
   tryForbiddenLogin,
   tryLogin,
 } from "../../cluster/proxy/loginProbe.ts";
+import { endpointNeeds, endpointRemedy } from "../../cluster/proxy/unreachableEndpoints.ts";
 import { clientScope, containersWithRole, dockerCommand, loginsOf } from "../../model/clusterPlan.ts";
-import { type Finding, fail, note, pass, upRepairs } from "../../model/finding.ts";
+import { type Finding, fail, needing, note, pass, upRepairs } from "../../model/finding.ts";
 import type { Evidence } from "../../observe/evidence.ts";
 import type { Probe } from "../../observe/probe.ts";
-import { logsCommand } from "../../util/commandLine.ts";
 
 interface ClientResults {
   /** The logins that must succeed. The first one is the application's. */
@@ -91,16 +91,18 @@ function judgeClients({ logins, intruders, caCertificates }: ClientResults, evid
   const { plan, at } = evidence;
   const reachableHost = logins[0]!.host;
   const proxies = containersWithRole(plan, "proxy");
-  // The container check reports a proxy that is not running.
-  const relevant = logins.filter(({ host: address }) => {
+  const proxyAt = (address: string) => {
     const host = plan.hosts.find((each) => each.address === address)?.name;
-    const proxy = proxies.find((each) => each.host === host)!;
-    return address === reachableHost || evidence.containers[proxy.name]?.state === "running";
-  });
+    return proxies.find((each) => each.host === host)!.name;
+  };
+  // The container check reports a proxy that is not running.
+  const relevant = logins.filter(
+    ({ host }) => host === reachableHost || evidence.containers[proxyAt(host)]?.state === "running",
+  );
   const [certificate] = logins.flatMap(({ result }) => ("noAnswer" in result ? [] : [result.certificate]));
   const refused = "refused: without TLS, another CA, a superuser, a wrong password";
   return [
-    ...relevant.map((login) => judgeLogin(login, evidence, proxies[0]!.name)),
+    ...relevant.map((login) => judgeLogin(login, evidence, proxyAt(login.host))),
     ...("noAnswer" in logins[0]!.result
       ? []
       : intruders.length > 0
@@ -119,8 +121,9 @@ function judgeLogin({ user, host, port, wanted, result }: Attempt, evidence: Evi
       const remedy = "if the role needs more connections, raise its `connectionLimit`";
       return note("clients", `role ${user} has reached its connection limit`, remedy);
     }
-    const seeProxyLog = `resolve the other failed checks first; the proxy's log shows which nodes it reaches: ${logsCommand(plan.stack, proxy)}`;
-    return fail("clients", `${user} can't log in at ${address}: ${result.noAnswer}`, result.remedy ?? seeProxyLog);
+    const detail = `${user} can't log in at ${address}: ${result.noAnswer}`;
+    const needs = endpointNeeds(plan, [proxy], wanted);
+    return needing(fail("clients", detail, endpointRemedy(plan, proxy, result)), ...needs, "databases");
   }
   if (result.standby === (wanted === "standby")) {
     return pass("clients", `${user} reaches the ${wanted} at ${address}, ${result.tls}, verify-full`);

@@ -1,11 +1,16 @@
-import { containerOf } from "../../docker/clusterContainers.ts";
-import { ignoreNotRunning } from "../../docker/container.ts";
-import { Shell } from "../../docker/shell.ts";
-import { type ClusterPlan, containerPlanOf, dockerCommand } from "../../model/clusterPlan.ts";
-import { stackConfigPath } from "../../model/clusterSpec.ts";
-import { type Finding, fail, pass, type Remedy, upRepairs } from "../../model/finding.ts";
-import { paths } from "../../model/paths.ts";
-import { type Evidence, primaryOf, scopeOf } from "../../observe/evidence.ts";
+import { containerPlanOf, dockerCommand } from "../../model/clusterPlan.ts";
+import {
+  breaking,
+  type Dependency,
+  type Finding,
+  fail,
+  needing,
+  pass,
+  type Remedy,
+  upRepairs,
+} from "../../model/finding.ts";
+import { isArbiterHealthy } from "../../observe/arbiter.ts";
+import { type Evidence, primaryOf, restartRemedy, scopeOf } from "../../observe/evidence.ts";
 import { recloneCommand } from "../../postgres/patroni.ts";
 import { logsCommand, upRepairsText } from "../../util/commandLine.ts";
 
@@ -13,87 +18,80 @@ import { logsCommand, upRepairsText } from "../../util/commandLine.ts";
  * Reports an unreachable host once, instead of once per container. With a single host, an unreachable Engine ends the
  * command earlier.
  */
-export function examineHosts({ plan, containers }: Evidence): Finding[] {
+export function examineHosts(evidence: Evidence): Finding[] {
+  const { plan, containers } = evidence;
   return plan.hosts.flatMap(({ name }) => {
     if (name === undefined) return [];
-    const onHost = plan.containers.filter(({ host }) => host === name);
-    const unknown = onHost.map((each) => containers[each.name]).find((container) => container?.state === "unknown");
+    const onHost = plan.containers.filter(({ host }) => host === name).map((each) => each.name);
+    const unknown = onHost.map((each) => containers[each]).find((container) => container?.state === "unknown");
     if (unknown === undefined) return pass("host", "Docker Engine is reachable", name);
-    const removeHost = `if the host is permanently lost, remove it from ${stackConfigPath(plan.stack)}, then ${upRepairsText(plan)}`;
-    const remedy = `start the host, and the cluster recovers automatically; ${removeHost}`;
-    return fail("host", unknown.error ?? "the host is unreachable", remedy, name);
+    const remedy = `start the host and its Docker Engine; its containers then rejoin by themselves. If the host is permanently lost, see docs/how-to/multiple-hosts.md`;
+    const finding = fail("host", unknown.error ?? "the host is unreachable", remedy, name);
+    return breaking(finding, ...onHost.flatMap((each) => brokenWithout(evidence, each)));
   });
 }
 
-/** Checks each container's state in Docker. A server that is still starting or recovering is reported with its own message. */
-export function examineContainers({ plan, containers, servers }: Evidence): Finding[] {
-  const known = Object.entries(containers).filter(([, { state }]) => state !== "unknown");
-  return known.map(([name, { state, renamed, error, exitCode, address, aliases }]) => {
-    const planned = containerPlanOf(plan, name);
-    const lostAlias = planned.aliases.find((alias) => aliases?.includes(alias) === false);
-    const seeLog = `see the container's log: ${logsCommand(plan.stack, name)}`;
-    const fault = (detail: string, remedy: Remedy) => fail("container", detail, remedy, name);
-    if (renamed)
-      return fault(`the container was renamed to ${renamed}`, dockerCommand(plan, `rename ${renamed}`, name));
-    if (state === "absent") return fault("the container does not exist", upRepairs(plan));
-    if (state === "paused")
-      return fault("the container is paused", upRepairs(plan, `, or only: ${dockerCommand(plan, "unpause", name)}`));
-    if (state === "restarting") {
-      return fault(
-        "the container keeps restarting",
-        upRepairs(plan, `, if its files are damaged. Otherwise, ${seeLog}`),
-      );
-    }
-    if (state !== "running") {
-      const cause = error ? `: ${error}` : exitCode ? ` with exit code ${exitCode}` : "";
-      const portHint = error?.includes("address already in use") ? ", once no other program uses that port" : "";
-      return fault(`the container is stopped${cause}`, upRepairs(plan, portHint));
-    }
-    if (address === undefined)
-      return fault(`the container is disconnected from network ${plan.network}`, upRepairs(plan));
-    if (lostAlias) {
-      return fault(`the container has lost its alias ${lostAlias} in network ${plan.network}`, upRepairs(plan));
-    }
-    const server = servers[name];
-    if (server !== undefined && "noAnswer" in server && server.server !== "full") {
-      // A hung server logs nothing, and must be killed. "timeout expired" is the `pg` driver's message.
-      const restart = `if this persists: \`${dockerCommand(plan, "restart -t 10", name)}\`. Until then, ${seeLog}`;
-      if (server.noAnswer.includes("timeout expired")) return fault(server.noAnswer, restart);
-      const reclone = `see the container's log: \`${logsCommand(plan.stack, name)}\`. If the node's data is corrupt, re-clone it: ${recloneCommand(plan, name)}`;
-      // A running container keeps the failed mount, and a new clone would be written there too.
-      const disk = server.noAnswer.includes("Input/output error")
-        ? `the node's disk returns I/O errors: \`${dockerCommand(plan, "stop", name)}\`, repair or remount the disk, then ${upRepairsText(plan)}. If the node still does not start, `
-        : "";
-      return fault(server.noAnswer, disk + (primaryOf({ servers }, scopeOf(plan, name)) ? reclone : seeLog));
-    }
-    return pass("container", "running", name);
+function brokenWithout({ plan, arbiter }: Evidence, name: string): Dependency[] {
+  const breaksEtcd = containerPlanOf(plan, name).role === "arbiter" && !isArbiterHealthy(arbiter);
+  return breaksEtcd ? [`container ${name}`, "etcd"] : [`container ${name}`];
+}
+
+/** Checks each container's state in Docker, and that the server of each node responds. */
+export function examineContainers(evidence: Evidence): Finding[] {
+  const known = Object.keys(evidence.containers).filter((name) => evidence.containers[name]!.state !== "unknown");
+  return known.map((name) => {
+    const fault = findDockerFault(evidence, name) ?? findServerFault(evidence, name);
+    if (!fault) return pass("container", "running", name);
+    return breaking(needing(fault, `container ${name}`), ...brokenWithout(evidence, name));
   });
 }
 
-/** An earlier release wrote no checksum file. */
-const verifyChecksums = `cd ${paths.config} && { [ ! -e ${paths.checksums} ] || sha256sum --check --quiet ${paths.checksums} 2> /dev/null; }`;
-
-/**
- * Finds configuration files that differ from what `up` wrote. A host's containers share the files, so one running
- * container checks them.
- */
-export async function findDamagedFiles(plan: ClusterPlan): Promise<Readonly<Record<string, readonly string[]>>> {
-  const hosts = [...Map.groupBy(plan.containers, ({ host }) => host).values()];
-  const entries = hosts.map(async (onHost) => {
-    for (const { name } of onHost) {
-      const result = await Shell.in(containerOf(plan, name)).run(verifyChecksums).catch(ignoreNotRunning);
-      if (result === undefined) continue;
-      const files = result.stdout.split("\n").flatMap((line) => /^(?:\.\/)?(.+): FAILED/.exec(line)?.[1] ?? []);
-      return [[name, files] as const];
-    }
-    return [];
-  });
-  return Object.fromEntries((await Promise.all(entries)).flat());
+function findDockerFault({ plan, containers }: Evidence, name: string): Finding | undefined {
+  const { state, renamed, error, exitCode, address, aliases } = containers[name]!;
+  const fault = (detail: string, remedy: Remedy = upRepairs(plan)) => fail("container", detail, remedy, name);
+  if (renamed) return fault(`the container was renamed to ${renamed}`, dockerCommand(plan, `rename ${renamed}`, name));
+  if (state === "absent") return fault("the container does not exist");
+  if (state === "paused") return fault("the container is paused");
+  if (state === "restarting") {
+    const remedy = upRepairs(
+      plan,
+      `, if its files are damaged. Otherwise, see its log: ${logsCommand(plan.stack, name)}`,
+    );
+    return needing(fault("the container keeps restarting", remedy), `network ${name}`);
+  }
+  if (state !== "running") {
+    const cause = error ? `: ${error}` : exitCode ? ` with exit code ${exitCode}` : "";
+    const portHint = error?.includes("address already in use") ? ", once no other program uses that port" : "";
+    return fault(`the container is stopped${cause}`, upRepairs(plan, portHint));
+  }
+  if (address === undefined) return fault(`the container is disconnected from network ${plan.network}`);
+  const lostAlias = containerPlanOf(plan, name).aliases.find((alias) => aliases?.includes(alias) === false);
+  return lostAlias ? fault(`the container has lost its alias ${lostAlias} in network ${plan.network}`) : undefined;
 }
 
-/** Running containers have already loaded their files, but could not start again with damaged ones. */
-export const examineFiles = ({ plan, damagedFiles = {} }: Evidence): Finding[] =>
-  Object.entries(damagedFiles).flatMap(([name, files]) => {
-    const detail = `configuration files are damaged or missing: ${files.slice(0, 5).join(", ")}`;
-    return files.length === 0 ? [] : [fail("files", detail, upRepairs(plan), name)];
-  });
+function findServerFault(evidence: Evidence, name: string): Finding | undefined {
+  const { plan, servers } = evidence;
+  const server = servers[name];
+  if (server === undefined || !("noAnswer" in server) || server.server === "full") return undefined;
+  const { noAnswer, logErrors = [] } = server;
+  const detail = [noAnswer, ...logErrors].join("\n     ");
+  const fault = (remedy: string) => fail("container", detail, remedy, name);
+  const seeLog = `see the container's log: \`${logsCommand(plan.stack, name)}\``;
+  // A hung server logs nothing, and must be killed. "timeout expired" is the `pg` driver's message.
+  if (noAnswer.includes("timeout expired")) return fault(restartRemedy(plan, name));
+  // A running container keeps the failed mount, and a new clone would be written there too.
+  if (detail.includes("Input/output error")) {
+    const stop = dockerCommand(plan, "stop", name);
+    return fault(
+      `the node's disk returns I/O errors: \`${stop}\`, repair or remount the disk, then ${upRepairsText(plan)}`,
+    );
+  }
+  // A new clone replaces the node's data, so that advice needs both an error and a primary to copy from.
+  const reclone = primaryOf(evidence, scopeOf(plan, name))
+    ? `. If the node's data is corrupt, re-clone it: ${recloneCommand(plan, name)}`
+    : "";
+  const remedy =
+    logErrors.length > 0 ? seeLog + reclone : `wait if the node is starting, recovering or being cloned; ${seeLog}`;
+  // Patroni starts no server until it reaches etcd.
+  return needing(fault(remedy), `network ${name}`, "etcd");
+}

@@ -1,37 +1,84 @@
 import { archiveSlot } from "../../cluster/config/settings.ts";
 import { describeInodeShortage, isNearlyFull } from "../../docker/diskSpace.ts";
-import { containerPlanOf, containersWithRole, type ScopePlan } from "../../model/clusterPlan.ts";
+import { clientScope, containerPlanOf } from "../../model/clusterPlan.ts";
 import { stackConfigPath } from "../../model/clusterSpec.ts";
-import { type Finding, fail } from "../../model/finding.ts";
+import { breaking, type Dependency, type Finding, fail, needing } from "../../model/finding.ts";
+import { onSameSite } from "../../model/sites.ts";
 import { limits } from "../../observe/alerts.ts";
-import type { Evidence } from "../../observe/evidence.ts";
+import { type Evidence, primaryOf } from "../../observe/evidence.ts";
 import type { Metric } from "../../observe/metrics.ts";
-import { commandLine, superuserPsql } from "../../util/commandLine.ts";
+import { commandLine, logsCommand, shellQuote, superuserPsql } from "../../util/commandLine.ts";
 import { formatBytes } from "../../util/units.ts";
 
-/** Reports disks that are full or nearly so. A full disk stops PostgreSQL, and also etcd, which is needed to elect a primary. */
-export function examineDiskSpace({ diskSpace = {}, plan }: Evidence, scope: ScopePlan): Finding[] {
-  const containers = [
-    ...scope.nodes,
-    ...(scope === plan.scopes[0] ? containersWithRole(plan, "arbiter").map(({ name }) => name) : []),
-  ];
-  return containers.flatMap((name) => {
-    const space = diskSpace[name];
-    if (space === undefined || !isNearlyFull(space)) return [];
+/** PostgreSQL cannot write on a disk without room for one more WAL file. */
+const walSegmentBytes = 16 * 2 ** 20;
+
+export function isDiskFull({ diskSpace }: Evidence, name: string): boolean {
+  const space = diskSpace?.[name];
+  return space !== undefined && (space.free < walSegmentBytes || space.files === 0);
+}
+
+/** Checks the disks of all containers with data. A full disk stops PostgreSQL, and also etcd, which elects the primary. */
+export function examineDisks(evidence: Evidence): Finding[] {
+  const findings = [...examineDiskUsage(evidence), ...examineDiskSpace(evidence)];
+  return findings.map((finding) => withSwitchover(evidence, finding));
+}
+
+function examineDiskSpace(evidence: Evidence): Finding[] {
+  const { plan, diskSpace = {} } = evidence;
+  return Object.entries(diskSpace).flatMap(([name, space]) => {
+    if (space === undefined || !(isNearlyFull(space) || isDiskFull(evidence, name))) return [];
     const state =
       space.free === 0
         ? "is full"
         : `is nearly full: ${formatBytes(space.free)} of ${formatBytes(space.size)} are free${describeInodeShortage(space)}`;
-    const volume = containerPlanOf(plan, name).keeps!.volume;
-    const remedy = `free disk space; to find the volume's path on the host: docker volume inspect ${volume}`;
-    return [fail("disk", `the disk with ${space.path} ${state}`, remedy, name)];
+    const detail = `the disk with ${folderOf(plan, name) ?? space.path} ${state}`;
+    const finding = breaking(
+      needing(fail("disk", detail, findFilesRemedy(plan, name), name), `disk ${name}`),
+      `disk ${name}`,
+    );
+    if (!isDiskFull(evidence, name)) return finding;
+    const isPrimary = primaryOf(evidence, clientScope(plan))?.name === name;
+    return breaking(finding, `container ${name}`, ...(isPrimary ? ["commits" as const] : []));
   });
+}
+
+/** If the primary's disk is nearly full and a standby's has room, a switchover is the quickest way to keep writes working. */
+function withSwitchover(evidence: Evidence, finding: Finding): Finding {
+  const { plan, diskSpace = {} } = evidence;
+  const primary = primaryOf(evidence, clientScope(plan));
+  const space = primary && diskSpace[primary.name];
+  if (!space || !finding.breaks?.includes(`disk ${primary.name}`)) return finding;
+  if (!isNearlyFull(space) && !isDiskFull(evidence, primary.name)) return finding;
+  const candidate = onSameSite(plan, containerPlanOf(plan, primary.name), plan.nodes).find(({ name }) => {
+    const other = diskSpace[name];
+    const isStreaming = primary.server.standbys.some((each) => each.name === name && each.state === "streaming");
+    return isStreaming && other && !isNearlyFull(other) && other.free > (1 - limits.disk) * other.size;
+  });
+  if (!candidate) return finding;
+  const switchover = `${commandLine("switchover")} --stack ${plan.stack} --to ${candidate.name}`;
+  return { ...finding, remedy: `\`${switchover}\` moves the writes to a disk with room. Then ${finding.remedy}` };
+}
+
+/** The folder of the host that has a container's data; undefined for Docker's own folder. */
+const folderOf = (plan: Evidence["plan"], name: string): string | undefined =>
+  plan.nodes.find((node) => node.name === name)?.dataFolder ?? containerPlanOf(plan, name).folder?.host;
+
+/** `du -x` stays on one file system, so it has to start at the mount point of the right one. */
+function findFilesRemedy(plan: Evidence["plan"], name: string): string {
+  const folder = folderOf(plan, name);
+  const path = folder ? shellQuote(folder) : `"$(docker info -f '{{.DockerRootDir}}')"`;
+  const du = `sudo du -axh --max-depth 3 "$(df --output=target ${path} | tail -1)" | sort -h | tail`;
+  const { host } = containerPlanOf(plan, name);
+  const images = folder ? "" : ", and `docker system df`";
+  return `free disk space${host ? ` on host ${host}` : ""}; to find what uses it: \`${du}\`${images}`;
 }
 
 interface DiskUsage {
   readonly label: string;
   readonly bytes: number;
   readonly remedy: string;
+  readonly needs?: readonly Dependency[];
 }
 
 /** Warns before a disk is full, with a breakdown of what uses the space. Containers that share a disk are reported together. */
@@ -50,7 +97,8 @@ export function examineDiskUsage({ plan, metrics = {} }: Pick<Evidence, "plan" |
     const names = containers.map(([name]) => name).join(", ");
     const name = first.find((each) => each.name === "disk_device")?.labels.filesystem ?? "";
     const detail = `the disk ${name} with the data of ${names} is ${Math.floor(100 * used)} % full: ${formatBytes(free)} of ${formatBytes(size)} are free. Usage: ${breakdown}`;
-    return [fail("disk", detail, usages[0]!.remedy)];
+    const finding = needing(fail("disk", detail, usages[0]!.remedy), ...(usages[0]!.needs ?? []));
+    return [breaking(finding, ...containers.map(([each]) => `disk ${each}` as const))];
   });
 }
 
@@ -78,6 +126,7 @@ function breakDownUsage(
     {
       label: `of WAL${slotRetainsWal ? `, retained by slot ${slot.slot}` : ""}`,
       bytes: wal,
+      needs: slotRetainsWal && slot.slot === archiveSlot ? ["archive", "container backup"] : [],
       remedy: slotRetainsWal ? slotRemedy(plan, slot) : `lower \`max_wal_size\` in ${file}, or enlarge the disk`,
     },
     {
@@ -94,14 +143,14 @@ function breakDownUsage(
     {
       label: backups > 0 ? "of archived WAL or files outside this cluster" : "of files outside this cluster",
       bytes: Math.max(0, used - wal - databases - backups),
-      remedy: "find what uses the space: `docker system df`, and `sudo du -xh --max-depth 2 / | sort -h | tail`",
+      remedy: findFilesRemedy(plan, containers[0]![0]),
     },
   ];
 }
 
 function slotRemedy(plan: Evidence["plan"], { node, slot }: { readonly node: string; readonly slot: string }): string {
   if (slot === archiveSlot)
-    return `this WAL has not been archived yet: ${commandLine("status")} --stack ${plan.stack} says why`;
+    return `this WAL has not been archived yet; the log says why: ${logsCommand(plan.stack, node)}`;
   const drop = `${superuserPsql(plan.stack, node)} -d postgres -c "select pg_drop_replication_slot('${slot}')"`;
   return `resume the client that reads from this slot. If the slot is no longer needed: ${drop}`;
 }

@@ -1,7 +1,7 @@
-import { type Finding, fail, note } from "../../model/finding.ts";
+import { type Finding, fail, needing, note, unknown } from "../../model/finding.ts";
 import { type Alert, alerts, type Unit } from "../../observe/alerts.ts";
-import { type Evidence, serverOf } from "../../observe/evidence.ts";
-import type { Metric } from "../../observe/metrics.ts";
+import { type Evidence, restartRemedy, serverOf } from "../../observe/evidence.ts";
+import { exportersOf, type Metric, metricsTimeoutSeconds } from "../../observe/metrics.ts";
 import { logsCommand, superuserPsql } from "../../util/commandLine.ts";
 import { formatBytes, formatSpan } from "../../util/units.ts";
 
@@ -28,20 +28,22 @@ export function examineMetrics({ plan, metrics = {} }: Pick<Evidence, "plan" | "
 }
 
 /**
- * Notes each node whose server responds but whose metrics are missing. A node that is too busy to report them is the
- * most likely to have a problem. Other checks report a server that does not respond.
+ * Reports each running container whose metrics are missing: one that is too busy to report them is the most likely to
+ * have a problem. Other checks report a server that does not respond.
  */
-export function examineMissingMetrics({
-  plan,
-  metrics,
-  servers,
-}: Pick<Evidence, "plan" | "metrics" | "servers">): Finding[] {
-  const missing = plan.nodes.filter(({ name }) => metrics && !metrics[name] && serverOf({ servers }, name));
-  const detail =
-    "did not report its metrics within 5 s; the disk, lock, transaction and wraparound checks were skipped";
-  return missing.map(({ name }) =>
-    note("unknown", detail, `check again; if this persists: ${logsCommand(plan.stack, name)}`, name),
-  );
+export function examineMissingMetrics(
+  evidence: Pick<Evidence, "plan" | "metrics" | "servers" | "containers">,
+): Finding[] {
+  const { plan, metrics, containers } = evidence;
+  if (metrics === undefined) return [];
+  return exportersOf(plan).flatMap(({ name, role }) => {
+    const isUp = role === "node" ? serverOf(evidence, name) : containers[name]?.state === "running";
+    if (metrics[name] || !isUp) return [];
+    const skipped = role === "node" ? "the disk, lock, transaction and wraparound checks" : "the checks that use them";
+    const detail = `did not report its metrics within ${metricsTimeoutSeconds(role)} s; ${skipped} were skipped`;
+    const finding = unknown("unknown", detail, restartRemedy(plan, name), name);
+    return role === "backup" ? needing(finding, "repository") : finding;
+  });
 }
 
 /** Several alerts may name the same session. Only the first in `alerts` is kept: it describes the effect on other sessions. */
@@ -69,7 +71,8 @@ function toFinding(plan: Evidence["plan"], { node, alert, metric }: Exceeded): F
     value: formatValue(metric.value, alert.unit),
   };
   const fill = (text: string) => text.replaceAll(/\{(\w+)\}/g, (_, name) => values[name] ?? "?");
-  return (severity === "info" ? note : fail)(check, fill(alert.says), fill(alert.remedy), node);
+  const remedy = alert.remedyFor?.(plan, metric.labels) ?? alert.remedy;
+  return (severity === "info" ? note : fail)(check, fill(alert.says), fill(remedy), node);
 }
 
 const exceeds = ({ above = Number.POSITIVE_INFINITY, below = Number.NEGATIVE_INFINITY }: Alert, value: number) =>

@@ -1,7 +1,8 @@
+import pg from "pg";
 import { upgradeRole } from "../../cluster/config/patroni.ts";
 import { bufferMemoryRemedy, checkBufferMemory, checkShmMemory, shmMemoryRemedy } from "../../cluster/nodes/memory.ts";
-import { dockerCommand } from "../../model/clusterPlan.ts";
-import { type Finding, fail, note, pass, type Remedy, upRepairs } from "../../model/finding.ts";
+import { dockerCommand, psqlOnPrimary } from "../../model/clusterPlan.ts";
+import { breaking, type Finding, fail, note, pass, type Remedy, upRepairs } from "../../model/finding.ts";
 import { paths } from "../../model/paths.ts";
 import {
   declaredSettings,
@@ -13,7 +14,7 @@ import {
 } from "../../observe/evidence.ts";
 import type { Server } from "../../observe/server.ts";
 import { type Member, pendingChanges, recloneCommand } from "../../postgres/patroni.ts";
-import { superuserPsql } from "../../util/commandLine.ts";
+import { psqlCommand, superuserPsql } from "../../util/commandLine.ts";
 import { formatAgo, formatBytes } from "../../util/units.ts";
 
 export function examineServer(evidence: Evidence, node: string, server: Server): Finding[] {
@@ -64,10 +65,11 @@ function examineParameters(evidence: Evidence, node: string, server: Server): Fi
   if (server.errors.length > 0) report(server.errors.join("; "), up);
   if (server.altered.length > 0) {
     const reset = `${superuserPsql(plan.stack, node)} -d postgres -c 'alter system reset all' -c 'select pg_reload_conf()'`;
-    report(
-      `set by ALTER SYSTEM: ${server.altered.join(", ")}`,
-      `these override the stack file. If a value is to stay, first put it into \`parameters\` and run \`up\`; then ${reset}`,
-    );
+    const remedy = `these override the stack file. If a value is to stay, first put it into \`parameters\` and run \`up\`; then ${reset}`;
+    const finding = fail("parameters", `set by ALTER SYSTEM: ${server.altered.join(", ")}`, remedy, node);
+    const affectsReplication = server.altered.some((setting) => /^(primary|recovery)_/.test(setting));
+    // First, because no reload or restart corrects a value that is overridden.
+    findings.unshift(affectsReplication ? breaking(finding, `replication ${node}`) : finding);
   }
   if (!server.loaded) report("the server has not read its configuration since it was changed", reload);
   return findings.length > 0 ? findings : [pass("parameters", "all applied", node)];
@@ -84,7 +86,9 @@ function examineAccess(evidence: Evidence, node: string, server: Server): Findin
   const superusers = server.superusers.filter((role) => !(isUpgraded && role === upgradeRole));
   if (superusers.length > 0 && !server.standby) {
     const names = superusers.join(", ");
-    return fail("access", `superusers that can log in over the network: ${names}`, "ALTER ROLE … NOSUPERUSER;", node);
+    const statements = superusers.map((role) => `alter role ${pg.escapeIdentifier(role)} nosuperuser`);
+    const remedy = psqlCommand(psqlOnPrimary(evidence.plan, node), "postgres", statements);
+    return fail("access", `superusers that can log in over the network: ${names}`, remedy, node);
   }
   return pass("access", "only with TLS and SCRAM", node);
 }

@@ -24,8 +24,6 @@ function judge(response: string, changedAt = 0, changes: Partial<Evidence> = {})
     arbiter: { alive: nodes, watched: nodes },
     fastFailover: {
       "pg-1": parseFastFailover(response, [0, changedAt]),
-      "pg-2": undefined,
-      "pg-3": { noAnswer: "ended" },
     },
     backups: [],
     ...changes,

@@ -9,6 +9,8 @@ const reportOf = (lines: number) =>
     mode: "logical",
     ok: true,
     at: "",
+    clients: "",
+    recovery: "",
     milliseconds: 1,
     findings: [
       pass("commit", "returned"),

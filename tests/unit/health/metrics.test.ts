@@ -42,6 +42,7 @@ describe("load", () => {
       examineMissingMetrics({
         plan,
         metrics,
+        containers: {},
         servers: { "pg-1": {}, "pg-2": second } as unknown as Evidence["servers"],
       }).map(({ node }) => node);
     expect(missing({ "pg-1": [] })).toEqual(["pg-2"]);
@@ -123,4 +124,22 @@ test("each alert has a matching check in `status`", () => {
   const sources = files.map((file) => readFileSync(file, "utf8")).join("\n");
   const unknown = alerts.filter((alert) => !alert.metric && !sources.includes(`"${alert.check}"`));
   expect(unknown).toEqual([]);
+});
+
+test("no remedy that `status` prints is to run `status`", () => {
+  expect(alerts.filter(({ metric, remedy }) => metric && /\bstatus\b/.test(remedy))).toEqual([]);
+});
+
+test("the remedy for clients that wait in the pooler fits their role's mode", () => {
+  const config = {
+    mode: "async",
+    nodes,
+    roles: [{ name: "worker" }],
+    pooling: { port: 5444, sessionRoles: ["worker"] },
+  };
+  const pooled = planCluster(validateSpec({ stack: "dev", config, secure: [] }));
+  const remedyFor = (user: string) =>
+    examineMetrics({ plan: pooled, metrics: { pool: [metric("pool_waits_seconds", 27, { user })] } })[0]!.remedy;
+  expect(remedyFor("worker")).toMatch(/^in session mode, each connected client holds one .* pool smaller$/);
+  expect(remedyFor("app")).toMatch(/^in transaction mode, .*failed `COPY`/);
 });

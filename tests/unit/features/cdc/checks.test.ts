@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { examineSlots } from "../../../../src/features/cdc/runtime.ts";
+import { examineSlots } from "../../../../src/health/checks/slots.ts";
 import type { Evidence } from "../../../../src/observe/evidence.ts";
 import { compareDeclarations } from "../../../../src/plan/changes/compare.ts";
 import { planCluster } from "../../../../src/plan/planCluster.ts";
