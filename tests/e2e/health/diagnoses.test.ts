@@ -54,7 +54,7 @@ test("`status` names the cause of exhausted connections, a collation mismatch an
   expect((await cluster.run("preview")).stdout).toContain("two rolling restarts of 2 nodes");
   expect(await edit(cluster, {})).toMatchObject({ lost: [], unexpected: [] });
   for (const { name } of cluster.plan.nodes) {
-    expect(await cluster.container(name).logTail(10_000)).not.toContain("insufficient parameter settings");
+    expect(await cluster.container(name).logs({})).not.toContain("insufficient parameter settings");
     for (const [limit, value] of Object.entries(limits)) {
       expect(await cluster.sql(name, `show ${limit}`)).toEqual([{ [limit]: `${value}` }]);
     }

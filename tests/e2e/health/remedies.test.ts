@@ -1,11 +1,12 @@
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { Container } from "../../../src/docker/container.ts";
 import type { Report } from "../../../src/health/report.ts";
 import { startCluster, type TestCluster } from "../../support/cluster.ts";
 import { query } from "../../support/query.ts";
 import { installStandIns } from "../../support/standIns.ts";
 import { until } from "../../support/until.ts";
+import * as faults from "./faultTable.ts";
 
 /** A remedy must not depend on what is broken: an operator who runs the commands that `status` or `verify` prints gets a healthy cluster. */
 
@@ -16,6 +17,58 @@ beforeAll(async () => {
   await cluster.sql(await cluster.primary(), "create table kept as select generate_series(1, 1000) as id", "app");
 });
 afterAll(() => cluster?.[Symbol.asyncDispose]());
+
+describe("one host: the first remedy of `status` ends the fault", () => {
+  const { byScript, bySql, disconnected, killed, paused, removed, renamed, stopped } = faults;
+  const table = faults.scenarios([
+    stopped("standby"),
+    killed("primary"),
+    stopped("arbiter"),
+    stopped("backup"),
+    paused("proxy"),
+    removed("proxy"),
+    renamed("standby"),
+    disconnected("standby"),
+    faults.hungProxy("proxy"),
+    faults.hungEtcd("arbiter"),
+    faults.hungStandby,
+    byScript(
+      "a WAL receiver hangs",
+      "standby",
+      "pkill -STOP -f [w]alreceiver",
+      /^FAIL replication: standby: does not stream/,
+    ),
+    faults.etcdAlarm,
+    faults.maintenanceMode,
+    faults.alterSystem,
+    faults.superuser,
+    faults.readOnlyDatabase,
+    faults.damagedFile,
+    bySql(
+      "a role skips synchronous commit",
+      "alter role app set synchronous_commit = off",
+      /^FAIL durability: primary: role app/,
+    ),
+    bySql("the application's role cannot log in", "alter role app nologin", /^FAIL declared: /),
+    byScript(
+      "Patroni's settings were edited",
+      "primary",
+      "patronictl edit-config --force --quiet -p work_mem=7MB",
+      /^FAIL settings: .*work_mem/,
+    ),
+    [stopped("pg-1"), stopped("pg-2")].map((fault) => ({
+      ...fault,
+      cause: /^FAIL container: (primary|standby): the container is stopped/,
+    })),
+    [stopped("arbiter"), killed("primary")],
+    [faults.hungProxy("proxy"), stopped("backup")],
+    [stopped("proxy"), faults.superuser],
+    [faults.alterSystem, faults.damagedFile],
+    [renamed("backup"), stopped("standby")],
+    [faults.maintenanceMode, faults.readOnlyDatabase],
+  ]);
+  test.for(table)("%s", ([, row]) => faults.expectFirstRemedyToWork(cluster, row));
+});
 
 /** The first command of each remedy in a report. */
 const commandsIn = (printed: string): string[] =>

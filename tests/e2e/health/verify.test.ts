@@ -87,6 +87,7 @@ const rounds: readonly Round[] = [
       "a second node accepts writes": {
         inflict: (on) => on.shell("second", `${freeze}; psql -c "select pg_promote()"`),
         found: { "leader second": /accepts writes, but primary holds the leader lock/ },
+        consequences: ["succession second"],
         repair: (on) => on.container("second").restart(),
       },
       "a standby's primary_conninfo names another host": {
@@ -100,7 +101,7 @@ const rounds: readonly Round[] = [
           "parameters first": /ALTER SYSTEM: primary_conninfo/,
         },
         // No standby is left.
-        consequences: ["row first", "commit primary", "durability primary", "clients cluster"],
+        consequences: ["succession first", "row first", "commit primary", "durability primary", "clients cluster"],
         repair: (on) => on.shell("first", `${psql("alter system reset all", "select pg_reload_conf()")}; ${unfreeze}`),
       },
     },
@@ -159,11 +160,13 @@ const rounds: readonly Round[] = [
       "replay is paused on a standby": {
         inflict: (on) => on.shell("first", `${freeze}; ${psql("select pg_wal_replay_pause()")}`),
         found: { "replication first": /replay is paused/, "row first": /did not arrive/ },
+        consequences: ["succession first"],
         repair: (on) => on.shell("first", `${psql("select pg_wal_replay_resume()")}; ${unfreeze}`),
       },
       "a standby's server is frozen": {
         inflict: (on) => on.shell("second", "pkill -STOP postgres"),
         found: { "container second": /timeout/ },
+        consequences: ["succession second"],
         repair: (on) => on.shell("second", "pkill -CONT postgres"),
       },
     },
@@ -201,7 +204,10 @@ const rounds: readonly Round[] = [
             );
           }
         },
-        found: { "clients cluster": /app can't log in.*connection slots/ },
+        found: {
+          "clients cluster": /app can't log in.*connection slots/,
+          "connections primary": /all connections are in use/,
+        },
         repair: () => Promise.all(idleClients.splice(0).map((client) => client.end())),
       },
       "the sentinel watches a file that no process of the node holds": {

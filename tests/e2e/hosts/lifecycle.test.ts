@@ -124,6 +124,10 @@ describe("several hosts", () => {
     await expect(cluster.pulumi("up", "--yes", "--refresh=false")).rejects.toThrow("The cluster is not verified");
     expect(await cluster.sql(primary, "show work_mem")).toEqual([{ work_mem: "16MB" }]);
     await hosts.boot(dead);
+    const faults = async () => (await stateOf()).faults.filter(({ ok }: { ok: boolean }) => !ok);
+    const postponed = { check: "files", detail: expect.stringContaining("has an older configuration") };
+    await expect.poll(faults, { timeout: 180_000, interval: 2_000 }).toMatchObject([postponed]);
+    await cluster.up();
     await becomesHealthy();
   });
 

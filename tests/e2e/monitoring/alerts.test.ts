@@ -96,7 +96,9 @@ async function contradictions(): Promise<readonly string[]> {
   if (alerted.has("replication")) alerted.add("durability"); // for which a standby is missing
   // Drift from the stack file is for `up` to find, and the sentinel exports no metrics.
   const unalerted = ["settings", "sentinel"];
-  const withoutAlert = faults.filter(({ ok, check }) => !ok && !alerted.has(check) && !unalerted.includes(check));
+  const withoutAlert = faults.filter(
+    ({ ok, check, causedBy }) => !ok && !causedBy && !alerted.has(check) && !unalerted.includes(check),
+  );
   const isHealthy = health === "healthy";
   const isCriticalFiring = rules.some(({ alert, labels }) => labels.severity === "critical" && firing.includes(alert));
   return [
