@@ -46,6 +46,7 @@ from wal import (
     target_timeline,
 )
 from wal_directory import mark_ready
+from wal_end import record_restore
 
 # For a subscriber that is restored to its publisher's target: without WAL after the target, the latest state is restored, and without a
 # backup before it, nothing is.
@@ -86,6 +87,7 @@ def restore_server(stanza: str, data: str, options: list[str], log: Log) -> str 
             stop(server)
         copy = staged_data(data)
         queue_new_timeline(copy)
+        record_restore(copy)
         os.remove(f"{copy}/replay.log")
         volume = os.path.dirname(data)
         if not os.path.exists(f"{volume}/data"):
