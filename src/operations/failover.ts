@@ -14,15 +14,16 @@ export interface FailoverOptions {
   readonly stack: string;
   readonly to?: string;
   readonly allowDataLoss?: boolean;
+  readonly otherSiteNotPromoted?: boolean;
 }
 
 /**
  * Manual failover, for when Patroni promotes no node because each remaining one could lack committed rows. Reports how much WAL
  * each standby has, and promotes one only with `allowDataLoss`.
  */
-export async function failover({ stack, to, allowDataLoss }: FailoverOptions): Promise<number> {
+export async function failover({ stack, to, allowDataLoss, otherSiteNotPromoted }: FailoverOptions): Promise<number> {
   const plan = await loadPlanWithNode(stack, to);
-  const promoted = hasTwoSites(plan) && (await failOverSite(plan, to, allowDataLoss ?? false));
+  const promoted = hasTwoSites(plan) && (await failOverSite(plan, to, allowDataLoss ?? false, otherSiteNotPromoted));
   if (promoted) {
     process.stdout.write(`${promoted} is now the primary. When the other site returns, it becomes the standby site.\n`);
     return 0;
