@@ -66,7 +66,7 @@ test("docs/runbooks/README.md", async () => {
 
 # Runbooks
 
-In an incident, run \`npm run status -- --stack NAME\` first. It prints each fault with a remedy, and the path of its runbook.
+In an incident, run \`npm run status -- --stack NAME\` first. It prints each root cause with a remedy, and the path of its runbook.
 For an error message, see [Troubleshooting](../troubleshooting.md). For deleted data, see [Restore](../how-to/restore.md).
 
 ## Common incidents
@@ -75,7 +75,7 @@ ${incidents.map(([text, check]) => `- ${link("checks.md", check, text)}`).join("
 
 ## Checks
 
-\`status\`, \`verify\` and \`up\` print these ids after \`FAIL\` or \`Note\`.
+\`status\`, \`verify\` and \`up\` print these ids after \`FAIL\`, \`UNKNOWN\` or \`Note\`.
 
 | Check | Meaning |
 |---|---|
