@@ -54,7 +54,7 @@ export function renderRemedies(findings: readonly Finding[]): string[] {
 }
 
 /** The first finding of each check. `--json` has all. */
-function summariseConsequences(findings: readonly Finding[]): string {
+export function summariseConsequences(findings: readonly Finding[]): string {
   const summaries = [...Map.groupBy(findings, ({ check }) => check)].map(([check, [first, ...others]]) => {
     const more = others.length > 0 ? ` (and ${others.length} more)` : "";
     return `${check}: ${headlineOf(first!)}${more}`;

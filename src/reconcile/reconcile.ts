@@ -8,6 +8,7 @@ import type { Container } from "../docker/container.ts";
 import { describeContainerFailure } from "../docker/logErrors.ts";
 import { Shell } from "../docker/shell.ts";
 import { reconcileLogical } from "../features/logical/reconcile.ts";
+import { refuseEmptyPrimarySite } from "../features/sites/emptySite.ts";
 import { groupByRootCause } from "../health/diagnose.ts";
 import { type Report, renderRemedies } from "../health/report.ts";
 import { readStatus } from "../health/status.ts";
@@ -33,6 +34,7 @@ export async function reconcileCluster(
   connections: Connections,
   recreateLost: boolean,
 ): Promise<Report> {
+  await refuseEmptyPrimarySite(fullPlan);
   // Unreachable hosts are skipped; verification reports them.
   const plan = await withoutUnreachableNodes(fullPlan);
   await Promise.all(

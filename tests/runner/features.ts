@@ -37,6 +37,7 @@ export const features: Readonly<Record<string, readonly string[]>> = {
   monitoring: [
     "monitoring/**",
     ...src("features/{monitoring,notify}/**", "observe/alerts.ts", "image/{postgres,notify}/**"),
+    ...src("health/page/**", "cli/open.ts", "operations/drill/report*.ts"),
   ],
   nemesis: [...elections, ...connections],
   nodes: src("cluster/nodes/**", "image/node/**"),
@@ -50,7 +51,7 @@ export const features: Readonly<Record<string, readonly string[]>> = {
   sites: [...elections, ...src("features/sites/**", "model/sites.ts"), "docs/how-to/disaster-recovery.md"],
   slots: src("features/cdc/**", "image/*/slot_*.py"),
   takeover: ["src/compat/**", "components/**"],
-  tuning: src("features/tuning/**", "health/top/**", "health/page.ts", "cli/{top,open}.ts"),
+  tuning: src("features/tuning/**", "health/top/**", "health/page/**", "cli/{top,open}.ts"),
   upgrade: src(
     "{features,operations}/upgrade/**",
     "replication/**",

@@ -39,7 +39,7 @@ export function examineLeader(evidence: Evidence, scope: ScopePlan): Finding[] {
   const findings = examinePatroni(evidence, scope);
   for (const node of writable.filter((each) => each !== leader)) {
     const remedy = `writes on this node are not replicated. Stop it: ${dockerCommand(plan, "stop", node)}`;
-    const detail = `accepts writes, but ${leader ?? "no node"} holds the leader lock (risk of split brain)`;
+    const detail = `accepts writes, but ${leader ?? "no node"} holds the leader key (risk of split brain)`;
     findings.push(breaking(fail("leader", detail, remedy, node), `replication ${node}`));
   }
   const exhausted = leader && describeExhaustedConnections(evidence, scope, leader);
@@ -102,7 +102,7 @@ function explainMissingPrimary(evidence: Evidence, scope: ScopePlan, leader: str
     const waitForReplay = `writes resume when replay has finished; if it does not advance, see the log: ${log}`;
     const finding = server
       ? fail("leader", describePendingPromotion(server), waitForReplay, leader)
-      : fail("leader", "holds the leader lock, but PostgreSQL is not responding there", log, leader);
+      : fail("leader", "holds the leader key, but PostgreSQL is not responding there", log, leader);
     return needing(finding, "writes", ...reaching(leader));
   }
   const stopped = scope.nodes.filter((node) => !isRunning(node));

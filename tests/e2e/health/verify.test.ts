@@ -86,7 +86,7 @@ const rounds: readonly Round[] = [
       },
       "a second node accepts writes": {
         inflict: (on) => on.shell("second", `${freeze}; psql -c "select pg_promote()"`),
-        found: { "leader second": /accepts writes, but primary holds the leader lock/ },
+        found: { "leader second": /accepts writes, but primary holds the leader key/ },
         consequences: ["succession second"],
         repair: (on) => on.container("second").restart(),
       },

@@ -16,7 +16,7 @@ test("a cluster that runs what it declares has no fault", () => {
 });
 
 test.for<[Record<string, Partial<Server>>, string]>([
-  [{ "pg-2": { standby: false } }, "leader pg-2: accepts writes, but pg-1 holds the leader lock (risk of split brain)"],
+  [{ "pg-2": { standby: false } }, "leader pg-2: accepts writes, but pg-1 holds the leader key (risk of split brain)"],
   [{ "pg-1": { standbys: [standby("pg-2")] } }, "replication pg-3: does not stream from pg-1"],
   [
     { "pg-1": { standbys: [standby("pg-2"), { ...standby("pg-3"), tls: null }] } },
