@@ -79,6 +79,8 @@ RUN initdb --no-sync --no-instructions --auth=peer -D /usr/local/share/trial
 
 # The folders only organize the sources. In the image they are flat, so file names are unique across folders.
 COPY --chmod=644 */*.lua /usr/local/share/
+# Tells HAProxy's configuration that sessions.lua has the action `confirm-standby`.
+ENV CONFIRMS_STANDBYS=1
 COPY --chmod=755 node/postgres-alive node/memory-bound node/initdb-ahead /usr/local/bin/
 COPY --chmod=755 */*.py /usr/local/lib/postgres-cluster/
 # Containers cannot write there, and would compile the modules at every start.

@@ -82,7 +82,7 @@ end
 
 -- A node behind a backend. The test changes `status`, `check_status`, `sessions`, and `role`, which is what the node itself says.
 function haproxy.server(backend, name, fields)
-  local server = { status = "UP", check_status = "L7OK", sessions = 0 }
+  local server = { status = "UP", check_status = "L7OK", sessions = 0, bck = 0 }
   for key, value in pairs(fields) do
     server[key] = value
   end
@@ -120,6 +120,12 @@ function haproxy.connection(backend, bytes)
   end
   function txn.f:be_name()
     return backend
+  end
+  function txn.f:srv_name()
+    return txn.server
+  end
+  function txn:set_var(name, value)
+    self[name] = value
   end
   function txn.f:src_port()
     return 40000

@@ -34,6 +34,18 @@ tests["a connection waits for a server that says itself that it is the primary"]
   equal(connection.done, true)
 end
 
+tests["a connection to the standbys waits while it could reach one that is being promoted"] = function()
+  haproxy.server("standby", "pg-2", { role = "standby" })
+  local promoted = haproxy.server("standby", "pg-3", { role = "promoting" })
+  load_pool()
+  local connection = haproxy.start(haproxy.actions["await-standby"], haproxy.connection("standby"))
+  haproxy.advance(500)
+  equal(connection.done, false)
+  promoted.status = "DOWN"
+  haproxy.advance(50)
+  equal(connection.done, true)
+end
+
 tests["the pool leaves a primary that is about to stop, until another one is up"] = function()
   local server = haproxy.server("primary", "pg-1", { status = "DOWN", check_status = "* L7RSP" })
   load_pool()

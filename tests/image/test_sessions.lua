@@ -18,6 +18,19 @@ tests["a connection waits for the next primary, which is used before its next he
   equal(standby.status, "UP")
 end
 
+tests["a read-only connection is passed on only if its node says that it still is a standby"] = function()
+  haproxy.load("sessions.lua")
+  for role, is_passed in pairs({ standby = true, lagging = true, promoting = false, primary = false, [""] = false }) do
+    haproxy.server("standby", "pg-2", { role = role })
+    local txn = haproxy.connection("standby")
+    txn.server = "pg-2"
+    local action = haproxy.start(haproxy.actions["confirm-standby"], txn)
+    haproxy.advance(5000)
+    equal(action.done, true)
+    equal(txn["txn.is_standby"] ~= nil, is_passed)
+  end
+end
+
 tests["a connection waits for five seconds at most"] = function()
   haproxy.server("primary", "pg-1", { status = "DOWN" })
   haproxy.load("sessions.lua")

@@ -1,5 +1,6 @@
 """Reads and writes the small text files through which processes share state."""
 
+import errno
 import os
 
 
@@ -15,8 +16,25 @@ def read_text(path: str, absent: str | None = None) -> str:
         return absent
 
 
-def write_text(path: str, text: str) -> None:
-    """Replaces the file atomically: a concurrent reader sees either the old text or the new one."""
+def write_text(path: str, text: str, sync: bool = True) -> None:
+    """Replaces the file atomically: a concurrent reader sees either the old text or the new one. With `sync`, the new
+    text also survives a power failure."""
     with open(f"{path}.new", "w", encoding="utf-8", errors="surrogateescape") as file:
         file.write(text)
+        if sync:
+            file.flush()
+            os.fsync(file.fileno())
     os.replace(file.name, path)
+    if sync:
+        sync_folder(os.path.dirname(path) or ".")
+
+
+def sync_folder(path: str) -> None:
+    handle = os.open(path, os.O_RDONLY)
+    try:
+        os.fsync(handle)
+    except OSError as error:
+        if error.errno != errno.EINVAL:  # some network shares cannot sync a folder
+            raise
+    finally:
+        os.close(handle)

@@ -24,6 +24,7 @@ from local_server import children
 from patching import wrap
 from programs import Failure
 from repository import archive_entries, raw_info
+from standby_sessions import without_clients
 from wal import newest_timeline
 from wal_directory import copy_partial_segments
 
@@ -41,7 +42,7 @@ def is_reserved(path: str) -> bool:
 def reserve(folder: str, taken: int) -> None:
     """Writes placeholder history files, so that PostgreSQL picks a timeline above `taken`."""
     for timeline in range(newest_timeline(os.listdir(folder)) + 1, taken + 1):
-        write_text(f"{folder}/{timeline:08X}.history", RESERVED)
+        write_text(f"{folder}/{timeline:08X}.history", RESERVED, sync=False)  # clients are waiting
 
 
 def release(folder: str) -> None:
@@ -81,7 +82,8 @@ class UnusedTimeline:
         # The promotion must proceed even if this fails.
         with contextlib.suppress(OSError):
             reserve(self.folder, taken)
-        return promote(*arguments, **options)
+        with without_clients(self.server.is_running()):
+            return promote(*arguments, **options)
 
     def claim_next_timeline(self, taken: int) -> int:
         """Records in etcd the timeline that this promotion begins. Patroni records it only afterwards. If this node died in between,

@@ -9,11 +9,13 @@ from typing import Any
 from urllib.parse import urlparse
 
 import psycopg2
+from declared_hosts import UNDECLARED, is_declared
 from draining import still_primary
 from local_server import connect_local
 from monotonic_clock import clock
 from patching import wrap
 from replay_lag import REPLAYED, ReplayLag
+from standby_sessions import promoting
 from wal import EMPTY_COMMIT
 
 # A standby that is past the end of the previous timeline is sent that timeline again and again, but has the next one's history file.
@@ -154,7 +156,7 @@ class RoleMonitor:
             cursor.execute("execute role_query")
             ((in_recovery, routing, received),) = cursor.fetchall()
             self.serves_clients = routing == "open" or not (routing or self.patroni.config.get("follows"))
-            if not self.follows:
+            if not self.follows and self.site_link.is_upstream_current(cursor):
                 cursor.execute(IS_FOLLOWING)
                 ((self.follows,),) = cursor.fetchall()
             self.is_lagging = in_recovery and self.exceeds_max_lag(cursor)
@@ -183,6 +185,9 @@ class RoleMonitor:
     def current_role(self) -> str:
         if time.monotonic() - self.seen_at >= self.poll_intervals.get(self.seen, 0) + self.timeout:
             return ""
+        # Patroni's role changes before the event is cleared, and recovery may go on for long after that.
+        if self.seen == "standby" and (promoting.is_set() or self.patroni.postgresql.role in ("promoted", "primary")):
+            return "promoting"
         if self.seen == "standby" and self.is_lagging:
             return "lagging"
         return self.seen if self.serves_clients or not self.seen else "follower"
@@ -198,11 +203,13 @@ def fetch_role(api_url: str, timeout: float, address: str | None = None) -> list
 def serve_role(role: RoleMonitor) -> None:
     """Sends the role and the node's name to each connection. That costs a fraction of a REST API request, so proxies can check ten times a
     second. The port is open only within the cluster's network. For `fast_failover`, any response is a sign of life."""
-    port = socket.create_server(("", 8009), backlog=64)
+    port = socket.create_server(("", 8009), backlog=1024)
     while True:
         client, (address, _) = port.accept()
         # The client may have disconnected.
         with client, contextlib.suppress(OSError):
             answer = role.current_role()
+            if answer and not is_declared(address, role.patroni.config.get("host_addresses")):
+                answer = UNDECLARED
             if answer and (answer != "primary" or role.site_link.is_visible_to(address)):
                 client.sendall(f"{answer} {role.patroni.postgresql.name}".encode())

@@ -83,17 +83,33 @@ local max_connections = tonumber((...)) or math.huge -- the configuration of an 
 local await_slot = loadfile("/usr/local/share/connection_limit.lua")(max_connections, pgbouncer_command, reclaim_connections)
 local cancel_request = string.pack(">I4", 80877102)
 
+-- Whether a server has this role, and HAProxy cannot choose a standby that was promoted since its last health check.
+local function is_ready(role)
+  for is_backup = 0, 1 do -- the other site's servers are slow to ask, and are used only if no other is up
+    local has_standby = false
+    for _, server in pairs(core.backends[role].servers) do
+      local stats = server:get_stats()
+      local reported = stats.bck == is_backup and stats.status:find("^UP") and fetch_role(server):match("^%S+")
+      if reported == "primary" then
+        return role == "primary"
+      elseif reported == "promoting" then
+        return false
+      end
+      has_standby = has_standby or reported == "standby"
+    end
+    if has_standby and role == "standby" then
+      return true
+    end
+  end
+  return false
+end
+
 local function await_server(txn, role)
   local is_cancel = (txn.req:data(0, 8) or ""):sub(5) == cancel_request
   if not is_cancel and not await_slot(txn.f:src_port()) then
     txn:done()
   end
-  while true do
-    for _, server in pairs(core.backends[role].servers) do
-      if server:get_stats().status:find("^UP") and fetch_role(server):find("^" .. role) then
-        return
-      end
-    end
+  while not is_ready(role) do
     -- After a reload, this worker runs no health checks, and may have the wrong nodes. PgBouncer starts no other login while this one waits.
     if core.get_info().Stopping == 1 then
       txn:set_var("txn.to_new_worker", 1)

@@ -70,6 +70,53 @@ test("a switchover does not wait for session mode, keeps other clients connected
   await expect.poll(() => nodesBehind(reads), eventually).toEqual(await standbys());
 });
 
+test("the read-only ports accept no write during a switchover or a failover", async () => {
+  const writes = await url();
+  await query(writes, "create table strays (id int)");
+  const insert = "insert into strays values (1)";
+  const ports = [await url("--read-only"), await url("--pooled", "--read-only")];
+  const readOnlyTransaction = "25006";
+  let isDone = false;
+  /** Reconnects after `turns` attempts, or when it is disconnected. Returns how often a standby has refused it. */
+  const keepWriting = async (address: string, turns: number) => {
+    let refusals = 0;
+    while (!isDone) {
+      const client = new pg.Client(address).on("error", () => {});
+      try {
+        await client.connect();
+        for (let turn = 0; turn < turns && !isDone; turn++) {
+          await client.query("select pg_sleep(0.05)");
+          await client
+            .query(insert)
+            .catch((error) => (error.code === readOnlyTransaction ? refusals++ : Promise.reject(error)));
+        }
+      } catch (error) {
+        expect(String(error)).toMatch(/terminat|ECONNRESET|EPIPE|disconnected|server conn crashed|login|starting up/);
+      } finally {
+        await client.end();
+      }
+    }
+    return refusals;
+  };
+  const writers = Promise.all(
+    ports.flatMap((port) => [1, Infinity, Infinity].map((turns) => keepWriting(port, turns))),
+  );
+  try {
+    await cluster.run("switchover");
+    const primary = await cluster.primary();
+    const voters = () => cluster.sql(primary, "select from pg_stat_replication where sync_state = 'quorum'");
+    await expect.poll(voters, eventually).toHaveLength(2);
+    await cluster.container(primary).handle.kill();
+    await expect.poll(() => query(writes, "insert into events values (1)"), eventually).toEqual([]);
+    await cluster.container(primary).handle.start();
+    await expect.poll(() => cluster.try("status"), { timeout: 180_000 }).toMatchObject({ exitCode: 0 });
+  } finally {
+    isDone = true;
+  }
+  expect(await writers).not.toContain(0);
+  expect(await query(writes, "table strays")).toEqual([]);
+});
+
 test("`maxLag` takes a lagging standby out of both read-only ports, and `status` names it", async () => {
   cluster.configure({ maxLag: "3s", parameters: { max_standby_streaming_delay: -1 } });
   await cluster.up();

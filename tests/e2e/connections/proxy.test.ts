@@ -131,7 +131,7 @@ test("promoting a standby ends its sessions from the read-only port", async () =
   const { name } = cluster.plan.nodes[addresses.findIndex((address) => address.trim() === rows[0].address)]!;
   const { ended } = await startEndlessQuery(reader, "promoted");
   await cluster.run("switchover", "--to", name);
-  expect(await ended).toMatch(/terminated unexpectedly|ECONNRESET/);
+  expect(await ended).toBe("terminating connection due to administrator command");
 });
 
 test("a client that is killed leaves no query behind", async () => {

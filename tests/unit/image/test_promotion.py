@@ -13,7 +13,27 @@ with mock.patch.dict(
     sys.modules, psycopg2=mock.MagicMock(), psutil=mock.MagicMock(NoSuchProcess=OSError)
 ):  # which only the image has
     import promotion
+    import standby_sessions
     import wal_directory
+
+
+class Clients(unittest.TestCase):
+    def test_network_clients_are_terminated_before_a_promotion_and_the_cluster_s_own_processes_are_not(self) -> None:
+        for titles, is_terminated in (
+            (["postgres: shop: app app 10.0.0.2(4711) idle"], True),
+            (["postgres: shop: app backup 10.0.0.2(4711) authentication"], True),
+            (["postgres -D /data"], True),
+            (["postgres -D /data", "postgres: shop: walsender replicator 10.0.0.3(4711) startup"], False),
+            (["postgres: shop: postgres postgres [local] idle"], False),
+            (["postgres: shop: startup recovering 01"], False),
+        ):
+            process = mock.Mock(cmdline=mock.Mock(side_effect=[[titles[0]], *[[titles[-1]]] * 9]))
+            with (
+                mock.patch.object(standby_sessions.time, "monotonic", side_effect=[0, 0, 1]),
+                standby_sessions.without_clients(mock.Mock(children=mock.Mock(return_value=[process]))),
+            ):
+                self.assertTrue(standby_sessions.promoting.is_set())
+                self.assertEqual(process.terminate.called, is_terminated, titles)
 
 
 class End(unittest.TestCase):
