@@ -5,6 +5,7 @@ import type { PrimaryContext, Repair } from "../../cluster/runtimeFeature.ts";
 import type { DatabaseSpec, RoleSpec } from "../../model/declaredObjects.ts";
 import { dropSlot } from "../../replication/subscription.ts";
 import { psqlCommand } from "../../util/commandLine.ts";
+import { lookUp } from "../../util/lookUp.ts";
 import { UserError } from "../../util/userError.ts";
 import { ensureDatabase } from "./create.ts";
 import { ensureExtensions } from "./extensions.ts";
@@ -20,7 +21,7 @@ export async function ensureDatabases(primary: PrimaryContext, repair: Repair): 
   const roles = servesClients ? plan.roles : [];
   const others = databases.filter(({ name }) => name !== plan.database);
   const wanted = namesOf(others.filter(({ remove }) => !remove));
-  const owners = wanted.map((name) => ({ ...loginRole(name, primary.passwords[name]), owns: true as const }));
+  const owners = wanted.map((name) => ({ ...loginRole(name, lookUp(primary.passwords, name)), owns: true as const }));
   await withClient(async (client) => {
     await dropRemoved(client, primary, others, roles, repair);
     await repairRoles(client, owners, repair);

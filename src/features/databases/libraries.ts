@@ -71,7 +71,7 @@ export const isRemoved = (databases: readonly DatabaseSpec[], database: string, 
 
 /** The parameters without the libraries that the current image lacks, so that it can validate the rest. */
 export function withoutNewLibraries(parameters: Parameters, current: ClusterSpec): Parameters {
-  const isAvailable = (name: string) => !(name in preloaded) || imageHasExtension(current, name);
+  const isAvailable = (name: string) => !Object.hasOwn(preloaded, name) || imageHasExtension(current, name);
   const libraries = (parameters.shared_preload_libraries ?? "").split(",").filter(isAvailable);
   return { ...parameters, shared_preload_libraries: libraries.join(",") };
 }

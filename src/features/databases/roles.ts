@@ -5,6 +5,7 @@ import { grantConnect, loginRole, repairRoles, runInTransaction } from "../../cl
 import type { PrimaryContext, Repair } from "../../cluster/runtimeFeature.ts";
 import type { ClusterSpec } from "../../model/clusterSpec.ts";
 import type { RoleSpec } from "../../model/declaredObjects.ts";
+import { lookUp } from "../../util/lookUp.ts";
 
 /** Marks the roles that have REPLICATION because of `access: replicate`, as opposed to a manual grant. */
 const replicatingGroup = "postgres_cluster_replicating";
@@ -42,7 +43,7 @@ export async function ensureRoles(
     wanted
       .filter(({ name }) => !absentRoles.has(name))
       .map(({ name, access }) => {
-        const user = loginRole(name, primary.passwords[name]);
+        const user = loginRole(name, lookUp(primary.passwords, name));
         // Policies do not apply to a slot's changes. Without BYPASSRLS, the initial snapshot would silently lack hidden rows.
         return access === "replicate" ? { ...user, needs: { ...user.needs, bypassrls: true } } : user;
       }),

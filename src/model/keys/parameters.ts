@@ -1,4 +1,5 @@
 import { commandName } from "../../util/commandLine.ts";
+import { lookUp } from "../../util/lookUp.ts";
 import type { Mode, Parameters } from "../clusterSpec.ts";
 import { findParameter, knownParameters, type Parameter, type Unit, versionOf } from "../postgres/versions.ts";
 import { type Fault, isMapping, suggest } from "./faults.ts";
@@ -86,10 +87,9 @@ export function readParameters(section: ParametersSection, context: ParametersCo
   const parameters: Record<string, string> = {};
   for (const [name, value] of Object.entries(raw)) {
     const canonicalName = findParameter(context, name)?.name ?? name.toLowerCase();
-    const result =
-      canonicalName in parameters
-        ? { problem: "is set twice", allowed: "each parameter once", remedy: "remove one of the two" }
-        : readParameter(name, value, { ...context, onPublisherStandby });
+    const result = Object.hasOwn(parameters, canonicalName)
+      ? { problem: "is set twice", allowed: "each parameter once", remedy: "remove one of the two" }
+      : readParameter(name, value, { ...context, onPublisherStandby });
     if (typeof result === "string") parameters[canonicalName] = result;
     else section.faults.add({ path: section.at(`parameters.${name}`), value, ...result });
   }
@@ -211,7 +211,7 @@ export function parseNumber(text: string, unit?: Unit): number | undefined {
   if (digits === undefined) return undefined;
   if (given === "") return Number(digits);
   if (unit === undefined) return undefined;
-  const size = sizesLike(unit)[given];
+  const size = lookUp(sizesLike(unit), given);
   return size === undefined ? undefined : (Number(digits) * size) / sizeOf(unit);
 }
 

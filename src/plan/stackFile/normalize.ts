@@ -1,4 +1,5 @@
 import { isMapping, type RawMapping } from "../../model/keys/faults.ts";
+import { lookUp } from "../../util/lookUp.ts";
 
 /**
  * Expands dotted keys into nested mappings: without `--path`, `pulumi config set resources.memory 2GB` writes a key
@@ -21,7 +22,7 @@ function insertAtPath(
   [first = "", ...rest]: readonly string[],
   value: unknown,
 ): RawMapping | undefined {
-  const existing = mapping[first];
+  const existing = lookUp(mapping, first);
   if (rest.length === 0) return existing === undefined ? { ...mapping, [first]: value } : undefined;
   if (existing !== undefined && !isMapping(existing)) return undefined;
   const inner = insertAtPath(existing ?? {}, rest, value);

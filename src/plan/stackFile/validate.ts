@@ -14,7 +14,7 @@ import {
   stackConfigPath,
 } from "../../model/clusterSpec.ts";
 import { type Fault, Faults, type RawMapping } from "../../model/keys/faults.ts";
-import type { Key } from "../../model/keys/key.ts";
+import type { Keys } from "../../model/keys/key.ts";
 import { readParameters } from "../../model/keys/parameters.ts";
 import { maxNameLength, wholeNumber } from "../../model/keys/schemas.ts";
 import { Section } from "../../model/keys/section.ts";
@@ -95,10 +95,7 @@ export function validateSpec(
   const spec = coreSpec as ClusterSpec;
   if (tuning === "auto") Object.assign(spec, { tuning }, tune(spec, resources));
   for (const { read } of features) Object.assign(spec, read?.(root, spec, secure));
-  for (const [key, { mode: keyMode }] of Object.entries<Key>(keys)) {
-    if (keyMode === undefined || keyMode === mode || root.get(key) === undefined || root.get("mode") !== mode) continue;
-    root.refuse(key, `belongs to mode ${keyMode}, but the mode is ${mode}`, `nothing in mode ${mode}`, "remove it");
-  }
+  if (root.get("mode") === mode) refuseKeysOfOtherModes(root, keys, mode);
   faults.throwIfAny(source);
   refuseCollisions(faults, spec);
   faults.throwIfAny(source);
@@ -149,6 +146,13 @@ interface ClusterContext {
   readonly version: number;
 }
 
+function refuseKeysOfOtherModes(section: Pick<Section, "get" | "refuse">, known: Keys, mode: Mode): void {
+  for (const [key, { mode: keyMode }] of Object.entries(known)) {
+    if (keyMode === undefined || keyMode === mode || section.get(key) === undefined) continue;
+    section.refuse(key, `belongs to mode ${keyMode}, but the mode is ${mode}`, `nothing in mode ${mode}`, "remove it");
+  }
+}
+
 function readNodes(
   root: Root,
   { stack, mode, resources, derivesShmSize, hosts, version }: ClusterContext,
@@ -162,6 +166,7 @@ function readNodes(
     if (first < index && names[index] !== undefined) {
       section.refuse("name", `is the same as nodes[${first}].name`, "a name that no other node has");
     }
+    if (root.get("mode") === mode) refuseKeysOfOtherModes(section, keys.nodes.keys, mode);
     return {
       name: section.required("name", "", nodeNameSchema(stack)),
       parameters: readParameters(section, { mode, isNodeOverride: true, postgres: nodeVersion }),

@@ -115,6 +115,15 @@ test.each<[config: Record<string, unknown>, ...faults: string[]]>([
   // PostgreSQL's parameters.
   [{ parameters: { work_mem: "8 MB", jit: "yes", statement_timeout: "1.5min", "pg_stat_statements.max": 5 } }],
   [{ parameters: { work_mem: "8mb" } }, 'parameters.work_mem = "8mb" is not a number with one of the units'],
+  [
+    { parameters: { work_mem: "5 constructor" } },
+    'parameters.work_mem = "5 constructor" is not a number with one of the units',
+  ],
+  [{ parameters: { constructor: 1 } }, "parameters.constructor = 1 is not a setting of PostgreSQL 17"],
+  [
+    { mode: "async", nodes: [{ name: "pg-1" }, { name: "pg-2", follows: "pg-1" }] },
+    'nodes[1].follows = "pg-1" belongs to mode logical, but the mode is async',
+  ],
   [{ parameters: { work_mem: 8 } }, "parameters.work_mem = 8 is out of range"],
   [{ parameters: { wrok_mem: 8 } }, "parameters.wrok_mem = 8 is not a setting"],
   [{ parameters: { jit: true, JIT: true } }, "parameters.JIT = true is set twice"],
