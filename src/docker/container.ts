@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { basename, dirname } from "node:path";
 import { createInterface } from "node:readline";
-import { type Duplex, PassThrough } from "node:stream";
+import { addAbortSignal, type Duplex, PassThrough } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { finished } from "node:stream/promises";
 import type Docker from "dockerode";
@@ -9,9 +9,12 @@ import { extract, pack } from "tar-stream";
 import { dockerCommandOnHost } from "../model/clusterPlan.ts";
 import type { HostSpec } from "../model/clusterSpec.ts";
 import { commandName } from "../util/commandLine.ts";
+import { formatSpan } from "../util/units.ts";
 import { until } from "../util/until.ts";
 import { UserError } from "../util/userError.ts";
+import { withDeadline } from "../util/withDeadline.ts";
 import { engineAt } from "./engine.ts";
+import { timeLimits } from "./timeLimits.ts";
 
 export interface ExecResult {
   readonly exitCode: number;
@@ -50,6 +53,11 @@ export class HostUnreachable extends ContainerNotRunning {
   override name = "HostUnreachable";
 }
 
+/** A command, or Docker itself, has exceeded its time limit. As with a paused container, the result is unknown. */
+export class ContainerUnresponsive extends ContainerNotRunning {
+  override name = "ContainerUnresponsive";
+}
+
 /** For `catch`: turns HostUnreachable into undefined, and rethrows other errors. */
 export function ignoreUnreachableHost(error: unknown): undefined {
   if (!(error instanceof HostUnreachable)) throw error;
@@ -85,6 +93,8 @@ export class Container {
   private readonly host: HostSpec | undefined;
   /** For remedies: the commands that show the container's log, and that open a superuser's psql while it is a primary. */
   readonly commands: { readonly logs: string; readonly psql: string };
+  /** In milliseconds: how long `exec`, `run` and a Shell wait for a command. */
+  timeLimit: number = timeLimits.command;
 
   constructor(name: string, engine: Docker = engineAt(), host?: HostSpec, commands?: Container["commands"]) {
     this.host = host;
@@ -97,6 +107,18 @@ export class Container {
     };
   }
 
+  /** The same container, for commands that need another of the `timeLimits`. */
+  withTimeLimit(timeLimit: number): Container {
+    return Object.assign(new Container(this.name, this.engine, this.host, this.commands), { timeLimit });
+  }
+
+  /** The error for a command that has exceeded `timeLimit`. Docker cannot end an exec. */
+  timeLimitError(command: string): ContainerUnresponsive {
+    const problem = `${command} did not finish within ${formatSpan(this.timeLimit)}, and may still be running`;
+    const remedy = `If the container hangs: ${this.dockerCommand("restart")}`;
+    return new ContainerUnresponsive(this.name, `${problem}. ${remedy}`);
+  }
+
   /** The docker command line for this container, as an operator would type it: `docker exec quorum-pg-1`. */
   dockerCommand(command: string): string {
     return dockerCommandOnHost(this.host, command, this.name);
@@ -105,19 +127,26 @@ export class Container {
   /** Undefined if there is no such container. */
   async inspect(): Promise<Docker.ContainerInspectInfo | undefined> {
     try {
-      return await this.handle.inspect();
+      return await this.request((abortSignal) => this.handle.inspect({ abortSignal }));
     } catch (error) {
       if (hasStatusCode(error, 404)) return undefined;
       throw this.translateError(error);
     }
   }
 
-  /** Runs a command as `postgres` and collects its output. Throws ContainerNotRunning, also if the container stops midway. */
+  /**
+   * Runs a command as `postgres` and collects its output. Throws ContainerNotRunning, also if the container stops
+   * midway, or the command exceeds `timeLimit`.
+   */
   async exec(command: readonly string[], input?: string): Promise<ExecResult> {
     const { exec, stream } = await this.startExec(command, input !== undefined);
     const { output, errors } = this.demux(stream);
     if (input !== undefined) stream.end(input);
-    const [exitCode, stdout, stderr] = await Promise.all([this.awaitExit(exec, stream), read(output), read(errors)]);
+    const [exitCode, stdout, stderr] = await withDeadline(
+      this.timeLimit,
+      (signal) => Promise.all([this.awaitExit(exec, addAbortSignal(signal, stream)), read(output), read(errors)]),
+      () => this.timeLimitError(command[0]!),
+    );
     this.throwIfStopped(exitCode, command, stdout);
     return { exitCode, stdout, stderr };
   }
@@ -134,7 +163,10 @@ export class Container {
     throw new UserError(`${this.name}: ${command} failed with exit code ${exitCode}:\n${output}`);
   }
 
-  /** Like `run`, but streams stdout to `say`. The command's stdin stays open, and closes when this process exits. */
+  /**
+   * Like `run`, but without `timeLimit`, and streams stdout to `say`. The command's stdin stays open, and closes when
+   * this process exits.
+   */
   async runStreaming(command: readonly string[], say: (line: string) => void): Promise<void> {
     const { exec, stream } = await this.startExec(command, true);
     const { output, errors } = this.demux(stream);
@@ -179,7 +211,9 @@ export class Container {
   /** Attaches to the container's main process. Call this before starting the container, so that no output is missed. */
   async attach(): Promise<Streams> {
     const options = { stream: true, stdin: true, stdout: true, stderr: true, hijack: true };
-    return this.demux((await this.handle.attach(options)) as Duplex);
+    const stream = (await this.request((abortSignal) => this.handle.attach({ ...options, abortSignal }))) as Duplex;
+    this.monitor(stream, () => this.inspect());
+    return this.demux(stream);
   }
 
   private demux(input: Duplex, isTerminal = false): Streams {
@@ -275,19 +309,24 @@ export class Container {
     // alive.
     const request = new AbortController();
     try {
-      const exec = await this.handle.exec({
-        Cmd: [...command],
-        AttachStdin: stdin,
-        AttachStdout: true,
-        AttachStderr: true,
-        ...options,
-      });
-      const stream = (await exec.start({
-        hijack: true,
-        stdin,
-        Tty: options.Tty ?? false,
-        abortSignal: request.signal,
-      })) as Duplex;
+      const exec = await this.request((abortSignal) =>
+        this.handle.exec({
+          Cmd: [...command],
+          AttachStdin: stdin,
+          AttachStdout: true,
+          AttachStderr: true,
+          ...options,
+          abortSignal,
+        }),
+      );
+      const stream = (await this.request(() =>
+        exec.start({
+          hijack: true,
+          stdin,
+          Tty: options.Tty ?? false,
+          abortSignal: request.signal,
+        }),
+      )) as Duplex;
       this.closeWhenStopped(exec, stream);
       return { exec, stream };
     } catch (error) {
@@ -302,30 +341,49 @@ export class Container {
    */
   private closeWhenStopped(exec: Docker.Exec, stream: Duplex): void {
     let wasFinished = false;
-    const poll = async () => {
-      const state = await this.inspect().then(
-        (info) => info?.State,
-        () => undefined,
-      );
-      if (state?.Paused)
+    this.monitor(stream, async () => {
+      if ((await this.inspect().catch(ignoreUnreachableHost))?.State.Paused)
         stream.destroy(
           new ContainerNotRunning(this.name, `the container is paused; \`${commandName("up")}\` unpauses it`),
         );
-      const running = await this.inspectExec(exec).then(
-        ({ Running }) => Running,
-        (error) => !(error instanceof ContainerNotRunning),
+      const info = await this.inspectExec(exec).catch((error) =>
+        error instanceof ContainerUnresponsive ? Promise.reject(error) : ignoreNotRunning(error),
       );
       // Wait one more interval: the last output may still be in transit.
-      if (wasFinished && !running) stream.destroy();
-      wasFinished = !running;
+      if (wasFinished && !info?.Running) stream.destroy();
+      wasFinished = !info?.Running;
+    });
+  }
+
+  /** Repeats `poll` while the stream is open, and destroys the stream with the error once `poll` keeps failing. */
+  private monitor(stream: Duplex, poll: () => Promise<unknown>): void {
+    let answeredAt = performance.now();
+    const repeat = async () => {
+      if (stream.destroyed) return;
+      try {
+        await poll();
+        answeredAt = performance.now();
+      } catch (error) {
+        if (performance.now() - answeredAt > timeLimits.silentEngine) stream.destroy(error as Error);
+      }
+      schedule();
     };
-    const timer = setInterval(() => void poll(), 2_000).unref();
-    stream.on("close", () => clearInterval(timer));
+    const schedule = () => void setTimeout(repeat, 2_000).unref();
+    schedule();
+  }
+
+  private request<T>(send: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    return withDeadline(timeLimits.request, send, () => {
+      const problem = `Docker did not answer within ${formatSpan(timeLimits.request)}`;
+      return this.host?.name
+        ? new HostUnreachable(this.name, `host ${this.host.name} does not answer: ${problem}`)
+        : new ContainerUnresponsive(this.name, `${problem}. Its log: journalctl -u docker`);
+    });
   }
 
   private async inspectExec(exec: Docker.Exec): Promise<Docker.ExecInspectInfo> {
     try {
-      return await exec.inspect();
+      return await this.request((abortSignal) => exec.inspect({ abortSignal }));
     } catch (error) {
       throw this.translateError(error);
     }

@@ -5,6 +5,7 @@ import { labels } from "../model/labels.ts";
 import { Container, hasStatusCode, ignoreNotFound } from "./container.ts";
 import { engineAt } from "./engine.ts";
 import { Shell, shellProgram } from "./shell.ts";
+import { timeLimits } from "./timeLimits.ts";
 
 export interface JobOptions {
   readonly stack: string;
@@ -84,7 +85,7 @@ export class JobContainer implements AsyncDisposable {
         Tmpfs: { "/run/postgresql": "uid=999,gid=999,mode=0770" },
       },
     });
-    const container = new Container(name, engine);
+    const container = new Container(name, engine).withTimeLimit(timeLimits.data);
     try {
       const streams = await container.attach();
       Shell.in(container).use(streams);

@@ -1,6 +1,7 @@
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { shellQuote } from "../util/commandLine.ts";
+import { withDeadline } from "../util/withDeadline.ts";
 import { type Container, ContainerNotRunning, type ExecResult, type Streams } from "./container.ts";
 
 /**
@@ -19,7 +20,7 @@ done`;
 
 interface Channel {
   readonly input: Duplex;
-  readonly pending: Map<string, (result: ExecResult | undefined) => void>;
+  readonly pending: Map<string, (result: ExecResult | ContainerNotRunning) => void>;
 }
 
 /**
@@ -27,44 +28,49 @@ interface Channel {
  * is one per container, and it does not keep this process alive.
  */
 export class Shell {
-  private static readonly shells = new Map<string, Shell>();
+  private static readonly channels = new Map<string, Promise<Channel>>();
+  private static lastId = 0;
   private readonly container: Container;
-  private channel: Promise<Channel> | undefined;
-  private lastId = 0;
+  private readonly key: string;
 
   private constructor(container: Container) {
     this.container = container;
+    this.key = container.dockerCommand("exec"); // includes the host: a node that is moving has one name on two hosts
   }
 
   static in(container: Container): Shell {
-    const key = container.dockerCommand("exec"); // includes the host: a node that is moving has one name on two hosts
-    const shell = Shell.shells.get(key) ?? new Shell(container);
-    Shell.shells.set(key, shell);
-    return shell;
+    return new Shell(container);
   }
 
   /** Uses the streams of a container whose main process is `shellProgram`, instead of starting an exec. */
   use(streams: Streams): void {
-    this.channel = Promise.resolve(this.listen(streams));
+    Shell.channels.set(this.key, Promise.resolve(this.listen(streams)));
   }
 
-  /** Runs a bash script with arguments. Throws ContainerNotRunning, also if the container stops midway. */
+  /**
+   * Runs a bash script with arguments. Throws ContainerNotRunning, also if the container stops midway, or the script
+   * exceeds the container's `timeLimit`.
+   */
   async run(script: string, ...args: readonly string[]): Promise<ExecResult> {
-    this.channel ??= this.container.open(["bash", "-c", shellProgram]).then((streams) => this.listen(streams));
-    const { input, pending } = await this.channel.catch((error) => {
-      this.channel = undefined;
+    const { container, key } = this;
+    const channel =
+      Shell.channels.get(key) ?? container.open(["bash", "-c", shellProgram]).then((streams) => this.listen(streams));
+    Shell.channels.set(key, channel);
+    const { input, pending } = await channel.catch((error) => {
+      Shell.channels.delete(key);
       throw error;
     });
-    const id = `${++this.lastId}`;
-    const response = new Promise<ExecResult | undefined>((resolve) => pending.set(id, resolve));
+    const id = `${++Shell.lastId}`;
+    const response = new Promise<ExecResult | ContainerNotRunning>((resolve) => pending.set(id, resolve));
     const socket = input as Partial<Socket>;
     socket.ref?.();
     input.write(`${id}\u001eset -- ${args.map(shellQuote).join(" ")}\n${script}\u001e`);
-    const result = await response;
-    pending.delete(id);
-    if (pending.size === 0) socket.unref?.();
-    if (result === undefined)
-      throw new ContainerNotRunning(this.container.name, "the container stopped during a command");
+    const onTimeout = () => container.timeLimitError("a command");
+    const result = await withDeadline(container.timeLimit, () => response, onTimeout).finally(() => {
+      pending.delete(id);
+      if (pending.size === 0) socket.unref?.();
+    });
+    if (result instanceof ContainerNotRunning) throw result;
     return result;
   }
 
@@ -79,9 +85,10 @@ export class Shell {
         pending.get(id)?.({ exitCode: Number(exitCode), stdout, stderr });
       }
     });
-    const end = () => {
-      this.channel = undefined;
-      for (const resolve of pending.values()) resolve(undefined);
+    const end = (cause?: unknown) => {
+      Shell.channels.delete(this.key);
+      const stopped = new ContainerNotRunning(this.container.name, "the container stopped during a command");
+      for (const resolve of pending.values()) resolve(cause instanceof ContainerNotRunning ? cause : stopped);
     };
     output.on("end", end).on("close", end);
     input.on("error", end);

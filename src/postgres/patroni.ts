@@ -2,6 +2,7 @@ import type { Client } from "pg";
 import { type ContainerLocations, containerOf } from "../docker/clusterContainers.ts";
 import { type Container, ignoreNotRunning } from "../docker/container.ts";
 import { Shell } from "../docker/shell.ts";
+import { timeLimits } from "../docker/timeLimits.ts";
 import { type ClusterPlan, dockerCommand, type ScopePlan } from "../model/clusterPlan.ts";
 import { paths } from "../model/paths.ts";
 import { groupBySite, hasTwoSites } from "../model/sites.ts";
@@ -261,7 +262,7 @@ export async function requestPatroni(
   body?: unknown,
 ): Promise<PatroniResponse | undefined> {
   const args = [method, path, ...(body === undefined ? [] : [JSON.stringify(body)])];
-  const result = await Shell.in(container)
+  const result = await Shell.in(path === "/restart" ? container.withTimeLimit(timeLimits.maintenance) : container)
     .run(curl, ...args)
     .catch(ignoreNotRunning);
   if (result === undefined || noResponseExitCodes.includes(result.exitCode)) return undefined;

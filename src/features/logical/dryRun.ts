@@ -1,6 +1,7 @@
 import type { Client } from "pg";
 import type { Container } from "../../docker/container.ts";
 import { JobContainer } from "../../docker/job.ts";
+import { timeLimits } from "../../docker/timeLimits.ts";
 import type { ClusterPlan } from "../../model/clusterPlan.ts";
 import { withConnection } from "../../postgres/connections.ts";
 import { createMissingRoles } from "../../replication/subscription.ts";
@@ -18,7 +19,9 @@ export async function dryRunChanges(
   const limits = nodes.find((node) => node.container === container.name)!.resources;
   await using job = await JobContainer.start({ stack, purpose: "schema", image, limits }, container.engine);
   const [schema] = await Promise.all([
-    container.run(["bash", "-c", `set -euo pipefail; ${enterTempDir}\n${dumpSchemaScript}`, "dump", database]),
+    container
+      .withTimeLimit(timeLimits.maintenance)
+      .run(["bash", "-c", `set -euo pipefail; ${enterTempDir}\n${dumpSchemaScript}`, "dump", database]),
     job.container.run(["sh", "-c", startServerScript]),
   ]);
   await withConnection(job.container, async (client) => {

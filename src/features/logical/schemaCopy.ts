@@ -1,4 +1,5 @@
 import pg, { type Client } from "pg";
+import { timeLimits } from "../../docker/timeLimits.ts";
 import { inTransaction, maxLockWaitMs, withLockRetry } from "../../replication/lockWaits.ts";
 import { createMissingRoles } from "../../replication/subscription.ts";
 import { UserError } from "../../util/userError.ts";
@@ -16,7 +17,9 @@ export async function copySchema({ plan, container, node, local, publisher }: Su
 Save the data that you need. Then recreate the node: ${container.dockerCommand("rm -f")}; ${container.dockerCommand("volume rm")}-data; and run \`up\`.`);
   }
   await createMissingRoles(local.client, await listRoles(publisher.client));
-  await container.run(["bash", "-c", copySchemaScript, "copy", publisherConninfo(plan), plan.database, id]);
+  await container
+    .withTimeLimit(timeLimits.maintenance)
+    .run(["bash", "-c", copySchemaScript, "copy", publisherConninfo(plan), plan.database, id]);
   local.say(`${node}: copied the publisher's schema`);
 }
 

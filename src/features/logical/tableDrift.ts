@@ -1,6 +1,8 @@
 import pg, { type Client } from "pg";
+import { timeLimits } from "../../docker/timeLimits.ts";
 import { inTransaction, maxLockWaitMs, withLockRetry } from "../../replication/lockWaits.ts";
 import { createMissingRoles, waitForCatchUp } from "../../replication/subscription.ts";
+import { lookUp } from "../../util/lookUp.ts";
 import { UserError } from "../../util/userError.ts";
 import type { ComparisonTarget } from "./compareRows.ts";
 import { runAs } from "./privileges.ts";
@@ -103,7 +105,7 @@ export function compareStructure(original: TableStructure, copy: TableStructure)
   const dropNotNull = (name: string) =>
     alter(`has an extra NOT NULL on column ${name}`, `alter column ${pg.escapeIdentifier(name)} drop not null`);
   const columns = Object.entries(original.columns).flatMap(([name, { type, notNull, unsent }]) => {
-    const [column, local] = [pg.escapeIdentifier(name), copy.columns[name]];
+    const [column, local] = [pg.escapeIdentifier(name), lookUp(copy.columns, name)];
     if (!local) return [{ ...alter(`has no column ${name}`, `add column ${column} ${type}`), needsResync: true }];
     const problem = `has column ${name} of type ${local.type} instead of ${type}`;
     return [
@@ -112,11 +114,11 @@ export function compareStructure(original: TableStructure, copy: TableStructure)
     ];
   });
   const requiredLocalColumns = Object.entries(copy.columns).filter(([name, { notNull, hasDefault }]) => {
-    return !(name in original.columns) && notNull && !hasDefault;
+    return !Object.hasOwn(original.columns, name) && notNull && !hasDefault;
   });
   const differs = (name: string) => copy.constraints[name]?.definition !== original.constraints[name]?.definition;
   const extra = Object.entries(copy.constraints).filter(
-    ([name, { foreign }]) => differs(name) && (!foreign || name in original.constraints),
+    ([name, { foreign }]) => differs(name) && (!foreign || Object.hasOwn(original.constraints, name)),
   );
   // Before PostgreSQL 18, a partitioned table accepts no `not valid` foreign key. For check constraints, see notValidChecks.ts.
   const missing = Object.entries(original.constraints).filter(
@@ -191,7 +193,9 @@ export async function repairTables(
     await createMissingRoles(local.client, await listRoles(publisher.client));
     const { rows } = await local.client.query(missingSchemasQuery, [missing]);
     for (const { statement } of rows) await inTransaction(local, () => runAs(local.client, plan.owner, statement));
-    await container.run(["bash", "-c", createTablesScript, plan.database, publisherConninfo(plan), ...patterns]);
+    await container
+      .withTimeLimit(timeLimits.maintenance)
+      .run(["bash", "-c", createTablesScript, plan.database, publisherConninfo(plan), ...patterns]);
     await reassignToOwner(subscriber);
   }
   const repairs = await findPersistent(() => planRepairs(publisher.client, local.client, published), catchUp);

@@ -1,3 +1,4 @@
+import { timeLimits } from "../../docker/timeLimits.ts";
 import { librariesOf } from "../../features/databases/libraries.ts";
 import { stackConfigPath } from "../../model/clusterSpec.ts";
 import { fromUserTables } from "../../replication/catalogQueries.ts";
@@ -126,7 +127,7 @@ export async function describeDifferences(tools: ClientTools, target: Target): P
   const targetFacts = (await queryTarget<Facts>(target, query, target.database, [target.database, target.owner]))[0]!;
   const [sourceDump, targetDump] = await Promise.all([
     tools.run(`${schemaDumpCommand.join(" ")} -d service=source`),
-    target.container.run([...schemaDumpCommand, "--", target.database]),
+    target.container.withTimeLimit(timeLimits.maintenance).run([...schemaDumpCommand, "--", target.database]),
   ]);
   const [source, copy] = [parseSchemaDump(sourceDump), parseSchemaDump(targetDump)];
   const sameVersion = sourceFacts.version === targetFacts.version;

@@ -1,4 +1,5 @@
 import { hash } from "node:crypto";
+import { timeLimits } from "../../docker/timeLimits.ts";
 import { schema } from "../../features/upgrade/publish.ts";
 import type { Link, Server } from "../../features/upgrade/sides.ts";
 import { catchUp } from "../../features/upgrade/stream.ts";
@@ -24,7 +25,9 @@ export async function readSchema({ container }: Server, database: string, snapsh
   ];
   const snapshotOption = snapshot ? [`--snapshot=${snapshot}`] : [];
   return hashSchemaLines(
-    await container.run(["env", `PGDATABASE=${database}`, "pg_dump", ...options, ...snapshotOption]),
+    await container
+      .withTimeLimit(timeLimits.maintenance)
+      .run(["env", `PGDATABASE=${database}`, "pg_dump", ...options, ...snapshotOption]),
   );
 }
 
