@@ -1,5 +1,7 @@
-import { createReadStream, openSync } from "node:fs";
+import { createReadStream, createWriteStream, openSync } from "node:fs";
 import { resolve } from "node:path";
+import { Readable } from "node:stream";
+import { isatty } from "node:tty";
 import { chooseLogin, type LoginOptions } from "../cluster/proxy/login.ts";
 import { containerOf } from "../docker/clusterContainers.ts";
 import { type AttachedProgram, runAttached } from "../docker/terminal.ts";
@@ -11,6 +13,7 @@ import { prepare } from "../toolchain/prepare.ts";
 import { forwardingInterrupts } from "../util/signals.ts";
 import { UserError } from "../util/userError.ts";
 import { chooseNode } from "./chooseNode.ts";
+import { type PsqlArguments, translatePsqlArguments } from "./psqlArguments.ts";
 
 export interface PsqlOptions extends LoginOptions {
   readonly stack: string;
@@ -26,18 +29,35 @@ type Session = Pick<AttachedProgram, "environment" | "secretFile"> & {
   readonly node: string;
 };
 
+/** libpq's variables that configure a session. Those that choose a server or a login are replaced by the options. */
+const sessionVariables = [
+  "PGOPTIONS",
+  "PGTZ",
+  "PGDATESTYLE",
+  "PGGEQO",
+  "PGCLIENTENCODING",
+  "PGAPPNAME",
+  "PGCONNECT_TIMEOUT",
+];
+
 /** Runs the psql of a node's container on this terminal, so that no client has to be installed. Returns psql's exit code. */
 export async function psql(options: PsqlOptions): Promise<number> {
-  const { args, file } = takeFileOption(options.rest);
-  const input = file === undefined ? process.stdin : openScript(file);
+  const translated = translatePsqlArguments(options.rest);
+  const input = openInput(translated);
   const { plan, node, environment, secretFile } = await (options.superuser ? asSuperuser(options) : asRole(options));
+  const outputFiles = translated.outputs.map(({ index, file, appends }) => ({
+    index,
+    stream: createWriteStream(file, { fd: openLocalFile(file, appends ? "a" : "w") }),
+  }));
+  const inherited = sessionVariables.flatMap((name) => (process.env[name] ? [[name, process.env[name]]] : []));
   return forwardingInterrupts((interrupts) =>
     runAttached(containerOf(plan, node), {
-      command: ["psql", ...args],
+      command: ["psql", ...translated.args],
       // The home directory is the data volume.
-      environment: { ...environment, PSQL_HISTORY: "/tmp/psql_history" },
+      environment: { ...Object.fromEntries(inherited), ...environment, PSQL_HISTORY: "/tmp/psql_history" },
       secretFile,
       input,
+      outputFiles,
       interrupts,
     }),
   );
@@ -68,34 +88,20 @@ async function asRole(options: PsqlOptions): Promise<Session> {
   };
 }
 
-/** psql can't open this machine's files, so the script of `-f FILE` has to reach it through standard input. */
-export function takeFileOption(given: readonly string[]): { args: readonly string[]; file?: string } {
-  const files: string[] = [];
-  const args: string[] = [];
-  for (let index = 0; index < given.length; index++) {
-    const arg = given[index]!;
-    // Options without a value may precede `f` in the same word, as in `-1f`.
-    const [, option, attached] = /^(-[01aAbeEHnqsStxXz]*f|--file(?:=|$))(.*)$/s.exec(arg) ?? [];
-    const file = option === undefined ? undefined : attached || given[++index];
-    if (file === undefined) args.push(arg);
-    else args.push(option!.replace("=", ""), "-");
-    if (file !== undefined) files.push(file);
-  }
-  if (files.length > 1) {
-    throw new UserError(
-      `psql runs in the node's container, and can be given one file only. For several: cat ${files.join(" ")} | …`,
-    );
-  }
-  return files[0] === undefined || files[0] === "-" ? { args } : { args, file: files[0] };
-}
-
-function openScript(file: string): NodeJS.ReadableStream {
+function openLocalFile(file: string, flags: "r" | "w" | "a"): number {
   // `npm run` changes to the project's folder, and keeps the user's own in INIT_CWD.
   const { npm_lifecycle_event: script, INIT_CWD: userDir = "" } = process.env;
   const path = resolve(script === "psql" ? userDir : "", file);
   try {
-    return createReadStream(path, { fd: openSync(path, "r") });
+    return openSync(path, flags);
   } catch (error) {
-    throw new UserError(`Cannot read ${path}: ${(error as NodeJS.ErrnoException).code}`, { cause: error });
+    const action = flags === "r" ? "read" : "write";
+    throw new UserError(`Cannot ${action} ${path}: ${(error as NodeJS.ErrnoException).code}`, { cause: error });
   }
+}
+
+function openInput({ script, readsInput }: PsqlArguments): NodeJS.ReadableStream {
+  if (script !== undefined) return createReadStream(script, { fd: openLocalFile(script, "r") });
+  // On a terminal, the pager reads the keyboard.
+  return readsInput || (isatty(0) && isatty(1)) ? process.stdin : Readable.from([]);
 }
