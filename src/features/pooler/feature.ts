@@ -99,7 +99,7 @@ export const pooling: Feature = {
     if (!old) return change("inPlace", [...port, ...readOnlyPort]);
     if (!current)
       return markAccessLoss(
-        change("pool", port, [], "the pooler is removed: its clients must switch to the direct connection string"),
+        change("pool", port, [], "the pooler is removed: its clients must switch to the unpooled connection string"),
       );
     const address = difference("publishAddress", before.publishAddress, after.publishAddress);
     return [
