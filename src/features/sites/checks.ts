@@ -1,5 +1,16 @@
 import { type ClusterPlan, type ContainerPlan, containerPlanOf, dockerCommand } from "../../model/clusterPlan.ts";
-import { breaking, type Dependency, type Finding, fail, needing, note, pass, unknown } from "../../model/finding.ts";
+import {
+  breaking,
+  type Dependency,
+  type Finding,
+  fail,
+  needing,
+  note,
+  pass,
+  reaching,
+  streamingTo,
+  unknown,
+} from "../../model/finding.ts";
 import { siteOf } from "../../model/sites.ts";
 import { type Evidence, serverOf } from "../../observe/evidence.ts";
 import { logsCommand } from "../../util/commandLine.ts";
@@ -19,22 +30,20 @@ export function examineSites(evidence: Evidence): Finding[] {
     return [examineStandbySite(evidence, primary), ...examineDependencies(evidence, primary.site)];
   const detail = `split brain: site ${other} accepts writes, although site ${primary.site} has replaced it`;
   const stops = nodesOn(plan, other).map(({ name }) => dockerCommand(plan, "stop", name));
-  return [breaking(fail("site", detail, `\`${stops.join("; ")}\``), ...dependencies(containersOn(plan, other)))];
+  return [breaking(fail("site", detail, `\`${stops.join("; ")}\``), ...networks(containersOn(plan, other)))];
 }
 
 const containersOn = (plan: ClusterPlan, site: string) => plan.containers.filter((each) => siteOf(plan, each) === site);
 const nodesOn = (plan: ClusterPlan, site: string) => plan.nodes.filter((each) => siteOf(plan, each) === site);
 const dependencies = (containers: readonly ContainerPlan[]) =>
   containers.map(({ name }): Dependency => `container ${name}`);
-
-const containersInState = ({ plan, containers }: Evidence, site: string, state: string) =>
-  containersOn(plan, site).filter(({ name }) => containers[name]?.state === state);
+const networks = (containers: readonly ContainerPlan[]) => containers.map(({ name }): Dependency => `network ${name}`);
 
 /** A node reports only while its Patroni and its site's etcd work. */
 function missingReports(plan: ClusterPlan, nodes: readonly ContainerPlan[]): Finding {
   const detail = `the state of the sites is not known: no report from ${nodes.map(({ name }) => name).join(", ")}`;
   const finding = unknown("site", detail, `see the node's log: ${logsCommand(plan.stack, nodes[0]!.name)}`);
-  return needing(finding, "etcd", ...dependencies(nodes));
+  return needing(finding, "etcd", ...nodes.flatMap(({ name }) => reaching(name)));
 }
 
 function examineWithoutPrimary(evidence: Evidence): Finding[] {
@@ -58,7 +67,7 @@ function examineCandidate(evidence: Evidence, candidate: SiteReport): Finding {
   const { reports } = evidence.sites!;
   const { site, node } = candidate;
   const other = otherSite(plan, site);
-  const unreachable = containersInState(evidence, other, "unknown");
+  const unreachable = containersOn(plan, other).filter(({ name }) => evidence.containers[name]?.state === "unknown");
   const outage = (detail: string, remedy: string) =>
     breaking(fail("site", detail, remedy), "writes", ...dependencies(unreachable));
   if (canResume(candidate, reports)) {
@@ -79,7 +88,9 @@ function examineCandidate(evidence: Evidence, candidate: SiteReport): Finding {
   const detail = `site ${site} has not heard from the primary site for ${Math.round(silence)} s`;
   if (unreachable.length > 0) return outage(detail, takeover);
   // The hosts answer, so the nodes can probably be started, which loses nothing.
-  return needing(fail("site", detail, takeover), "etcd", ...dependencies(nodesOn(plan, other)));
+  const fallback = `If site ${other} is lost, and no client writes there: ${takeoverCommand(plan, node)}`;
+  const remedy = `see the node's log: \`${logsCommand(plan.stack, nodesOn(plan, other)[0]!.name)}\`. ${fallback}`;
+  return needing({ ...fail("site", detail, remedy), fallback }, "etcd", ...dependencies(nodesOn(plan, other)));
 }
 
 function examineStandbySite(evidence: Evidence, primary: SiteReport): Finding {
@@ -90,7 +101,7 @@ function examineStandbySite(evidence: Evidence, primary: SiteReport): Finding {
   if (primary.system && reports.some(({ system }) => system && system !== primary.system)) {
     const detail = `site ${site} has another database than site ${primary.site}`;
     const remedy = "remove that site with one `up`, delete its volumes, and add it again";
-    return breaking(fail("site", detail, remedy), ...dependencies(nodes));
+    return breaking(fail("site", detail, remedy), ...networks(nodes));
   }
   const streams = serverOf(evidence, primary.node)?.standbys.filter(({ state }) => state === "streaming");
   if (!streams) return missingReports(plan, [containerPlanOf(plan, primary.node)]);
@@ -112,10 +123,10 @@ function examineStandbySite(evidence: Evidence, primary: SiteReport): Finding {
     `so the loss of ${primary.site} would lose recent commits`;
   if (reports.length > 0 && inContact.length === 0) {
     const remedy = `repair the link: the sites must reach each other at \`internalPorts\`. ${site} then catches up by itself`;
-    return breaking(fail("site", detail, remedy), ...dependencies(containersInState(evidence, site, "running")));
+    return breaking(fail("site", detail, remedy), ...networks(containersOn(plan, site)));
   }
   const remedy = `see the node's log: ${logsCommand(plan.stack, nodes[0]!.name)}`;
-  return needing(fail("site", detail, remedy), ...dependencies(nodes));
+  return needing(fail("site", detail, remedy), ...nodes.flatMap(({ name }) => streamingTo(name)));
 }
 
 /** Names what a disaster on the primary site would destroy besides its nodes. */

@@ -72,7 +72,7 @@ describe("the check `site`", () => {
   });
 
   test("a broken link explains the faults of the standby site's containers", () => {
-    expect(examine([primary, cutOff], {}, writing).breaks).toContain("container proxy-west");
+    expect(examine([primary, cutOff], {}, writing).breaks).toContain("network proxy-west");
   });
 
   test("only a site that is not known to be replaced resumes without data loss", () => {
