@@ -3,7 +3,6 @@
 Prometheus, `status` and the status page read them. `GET /hour` has a summary of the last hour, for clusters without Prometheus.
 """
 
-import collections
 import logging
 import threading
 import time
@@ -12,6 +11,7 @@ from typing import Any
 
 from bootstrap_election import declared_nodes
 from metrics import Metric, disk_metrics, render
+from metrics_history import MetricsHistory, summary
 from node_metrics import HOME, NODE_HELP, certificate_metrics, disk_usage_metrics, memory_metrics, package_metrics
 from patching import add_endpoint, wrap
 from patroni.api import RestApiHandler
@@ -21,20 +21,19 @@ from site_topology import topology
 
 SAMPLE_INTERVAL = 30  # seconds
 logger = logging.getLogger(__name__)
-SAMPLES_PER_HOUR = 3600 // SAMPLE_INTERVAL
 
 
 class MetricsEndpoint:
     def __init__(self, patroni: Any, site_link: SiteLink) -> None:
         self.patroni, self.site_link = patroni, site_link
         self.server = ServerMetrics()
-        self.hour: collections.deque[dict[str, Any]] = collections.deque(maxlen=SAMPLES_PER_HOUR)
+        self.history = MetricsHistory(f"{HOME}/metrics-history.json")
         self.logged_errors: set[str] = set()
         self.collected_at: dict[str, float] = {}
 
     def apply(self) -> None:
         wrap(RestApiHandler, "do_GET_metrics", self.respond)
-        add_endpoint(RestApiHandler, "hour", lambda: list(self.hour))
+        add_endpoint(RestApiHandler, "hour", lambda: self.history.samples)
         threading.Thread(target=self.record_history, daemon=True).start()
 
     def respond(self, original: Callable[[Any], None], handler: Any) -> None:
@@ -73,7 +72,8 @@ class MetricsEndpoint:
 
     def recent_kills(self, found: list[Metric]) -> float:
         now = sum(each.value for each in found if each.name == "memory_kills_total")
-        before = [moment.get("memory_kills_total", now) for moment in self.hour if moment["at"] > time.time() - 600]
+        recent = [each for each in self.history.samples if each["at"] > time.time() - 600]
+        before = [each.get("memory_kills_total", now) for each in recent]
         return now - min(before, default=now)
 
     def server_metrics(self) -> list[Metric]:
@@ -86,17 +86,6 @@ class MetricsEndpoint:
 
     def record_history(self) -> None:
         while True:
-            self.hour.append({"at": round(time.time()), **summary(self.collect())})
+            sample = summary(self.collect(), f"{self.patroni.postgresql.data_dir}/pg_wal")
+            self.history.add(round(time.time()), sample)
             time.sleep(SAMPLE_INTERVAL)
-
-
-def summary(metrics: list[Metric]) -> dict[str, float]:
-    """The values that the status page draws."""
-
-    def total(name: str) -> float | None:
-        values = [float(each.value) for each in metrics if each.name == name and each.value is not None]
-        return sum(values) if values else None
-
-    names = ["transactions_total", "sessions", "replication_lag_bytes", "disk_used_ratio", "memory_kills_total"]
-    role = {"leads": 1} if total("standbys_missing") is not None else {}
-    return role | {name: value for name in names if (value := total(name)) is not None}
