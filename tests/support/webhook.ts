@@ -4,10 +4,14 @@ import type { AddressInfo } from "node:net";
 import Docker from "dockerode";
 import type { Hosts } from "./hosts.ts";
 
-interface Message {
+export interface Message {
   readonly cluster: string;
   readonly health: string;
   readonly reasons: readonly string[];
+  readonly text: string;
+  readonly clients: string;
+  readonly recovery: string;
+  readonly causes: readonly { text: string; remedy: string; consequences: readonly string[] }[];
 }
 
 /** A webhook receiver at an address that containers can reach. */
@@ -53,13 +57,15 @@ export function startWebhookOutside(hosts: Hosts) {
   const server = spawn(command!, args, { stdio: ["ignore", "pipe", "inherit"] });
   let received = "";
   server.stdout.on("data", (text) => (received += text));
+  const heard = (): Message[] =>
+    received
+      .split("\n")
+      .slice(0, -1)
+      .map((line) => JSON.parse(line));
   return {
     url: `http://${hosts.address(250)}:8080`,
-    reasons: (): string[][] =>
-      received
-        .split("\n")
-        .slice(0, -1)
-        .map((line) => JSON.parse(line).reasons),
+    heard,
+    reasons: () => heard().map(({ reasons }) => reasons),
     [Symbol.dispose]: () => void server.kill(),
   };
 }

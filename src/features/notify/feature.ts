@@ -12,7 +12,7 @@ import type { Section } from "../../model/keys/section.ts";
 import { internalHostName } from "../../model/paths.ts";
 import { hasTwoSites, onSameSite } from "../../model/sites.ts";
 import { type Alert, alerts } from "../../observe/alerts.ts";
-import { commandLine } from "../../util/commandLine.ts";
+import { commandLine, logsCommand, superuserPsql } from "../../util/commandLine.ts";
 
 const urlSchema = v.pipe(
   v.string("is not text"),
@@ -99,14 +99,17 @@ function renderConfig(plan: ClusterPlan, at: AddressResolver): string {
   const config = {
     cluster: stack,
     more: `What to do: ${commandLine("status")} --stack ${stack}`,
+    start: `\`${commandLine("up")} --stack ${stack}\` starts stopped containers, or reports why it cannot`,
     nodes: clientScope(plan).nodes,
-    entrances: isMultiHost(plan) ? [] : containersWithRole(plan, "proxy").map(({ name }) => name),
+    scopes: plan.scopes.map(({ nodes }) => nodes),
+    roles: Object.fromEntries(polled.map(({ name, role }) => [name, role])),
+    entrances: containersWithRole(plan, "proxy").map(({ name }) => name),
     // An upgrade creates and replaces these containers, and clients do not depend on them.
     ...(upgradeNodes.length > 0 && {
       planned: [...upgradeNodes, ...containersWithRole(plan, "backup").map(({ name }) => name)],
     }),
     containers: urls((each) => !isHostLocal(each)),
-    ...(isMultiHost(plan) && { beside: Object.fromEntries(beside) }),
+    ...(isMultiHost(plan) && { beside: Object.fromEntries(beside), hosts: describeHosts(plan) }),
     etcd: etcdUrls(arbiters),
     // Each site notifies by itself, since the other may be lost.
     ...(hasTwoSites(plan) && {
@@ -114,16 +117,31 @@ function renderConfig(plan: ClusterPlan, at: AddressResolver): string {
         notifiers.map((each) => [each.name, etcdUrls(onSameSite(plan, each, arbiters))]),
       ),
     }),
-    limits: alerts.flatMap(thresholdOf),
+    limits: alerts.flatMap((alert) => thresholdOf(stack, alert)),
   };
   return `${JSON.stringify(config, null, 1)}\n`;
 }
 
+/** By host: what runs there, so that a dead host is reported instead of each of its containers. */
+function describeHosts({ hosts, containers }: ClusterPlan) {
+  const entries = hosts.map(({ name, address, site }) => {
+    const onHost = containers.filter(({ host }) => host === name);
+    const notifier = onHost.find(({ role }) => role === "notify")?.name;
+    return [name!, { address, site, notifier, containers: onHost.map((each) => each.name) }] as const;
+  });
+  return Object.fromEntries(entries);
+}
+
 /** Converts an alert on a single container's metric into a threshold. The notify program has its own rules for the other alerts. */
-function thresholdOf({ check, severity, metric: name, expression = "", above, below, lasts, unit, says }: Alert) {
+function thresholdOf(stack: string, alert: Alert) {
+  const { check, severity, metric: name, expression = "", above, below, lasts, unit, says } = alert;
   const metric = name ? `postgres_cluster_${name}` : /^\w+$/.exec(expression)?.[0];
   if (metric === undefined || severity === "info") return [];
   // Clients can still write while a disk is nearly full.
   const health = severity === "critical" && check !== "disk" ? "down" : "degraded";
-  return [{ metric, above, below, lasts, unit, says, health }];
+  const remedy = alert.remedy
+    .replaceAll("{cluster}", stack)
+    .replaceAll("{psql}", superuserPsql(stack, "{instance}"))
+    .replaceAll("{log}", logsCommand(stack, "{instance}"));
+  return [{ name: alert.name, metric, above, below, lasts, unit, says, remedy, health }];
 }

@@ -1,12 +1,19 @@
 """Derives the cluster's faults from the metrics of its containers, with the same thresholds as `status`."""
 
-import re
+import math
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from metrics import PREFIX
+from thresholds import Limit, Sample, exceeded, fill_template, format_value
+
 MIN_DURATION = 30  # seconds that a fault must last to count, since restarts and failovers are normal
 PLANNED_DOWNTIME = 300  # the same for an unreachable container that an upgrade creates or replaces
+NEVER = math.inf  # the same for a condition that causes no notification, but limits what one may claim
 SEVERITY = ["healthy", "degraded", "down"]
+
+Config = Mapping[str, Any]  # config.json, as src/features/notify/feature.ts renders it
+Scraped = Mapping[str, Sequence[Sample] | None]  # by container; None if it does not respond
 
 
 class Fault(NamedTuple):
@@ -14,70 +21,97 @@ class Fault(NamedTuple):
     text: str
     name: str  # the text without numbers, which change while the fault lasts
     min_duration: float = MIN_DURATION
+    kind: str = ""  # the name of an alert, or lower-case words for a rule of this program
+    instance: str = ""  # the container; empty for a fault of the whole cluster
+    remedy: str = ""
+    slot: str = ""
 
 
-class Sample(NamedTuple):
-    name: str
-    labels: Mapping[str, str]
-    value: float
+def find_faults(scraped: Scraped, config: Config, host_local: Sequence[Fault] = ()) -> list[Fault]:
+    """All faults. `host_local` has those of the containers that can be scraped only on their own host."""
+    found = [*container_faults(scraped, config), *host_local]
+    answering = {name: samples for name in config["nodes"] if (samples := scraped[name])}
+    primaries = [name for name, samples in answering.items() if is_primary(samples)]
+    entrances = config["entrances"]
+    for kind, text, applies in [
+        ("no primary", "no node answers", not answering),
+        ("no primary", "no node accepts writes", answering and not primaries),
+        ("split brain", "several nodes report that they are the primary (split brain)", len(primaries) > 1),
+        ("no entrance", "clients cannot connect", entrances and unusable(found).issuperset(entrances)),
+    ]:
+        if applies:
+            found.append(Fault("down", text, text, kind=kind))
+    # Without the primary's metrics, blocked commits would seem to have recovered.
+    for name in primaries:
+        if any(values_of(answering[name], f"{PREFIX}unknown_seconds", part="server")):
+            text = f"the primary, {name}, does not report its metrics"
+            found.append(Fault("down", text, text, NEVER, "primary unknown", name))
+    return found
 
 
-def parse_samples(text: str) -> Iterator[Sample]:
-    for name, labels, value in re.findall(r"^(\w+)(?:\{(.*)\})? (\S+)$", text, re.MULTILINE):
-        pairs = re.findall(r'(\w+)="((?:[^"\\]|\\.)*)"', labels)
-        yield Sample(name, {key: unescaped(label) for key, label in pairs}, float(value))
+def values_of(samples: Sequence[Sample], name: str, **labels: str) -> list[float]:
+    return [each.value for each in samples if each.name == name and labels.items() <= each.labels.items()]
 
 
-def unescaped(label: str) -> str:
-    return re.sub(r"\\(.)", lambda each: "\n" if each[1] == "n" else each[1], label)
+def is_primary(samples: Sequence[Sample]) -> bool:
+    """Patroni keeps reporting the role of a server that has stopped."""
+    return all(any(values_of(samples, name)) for name in ("patroni_primary", "patroni_postgres_running"))
 
 
-def find_faults(scraped: Mapping[str, Sequence[Sample] | None], config: Mapping[str, Any]) -> list[Fault]:
-    """`scraped` has the samples of each container, or None if it does not respond. `config` is the rendered config.json."""
-    answering = [samples for name in config["nodes"] if (samples := scraped[name]) is not None]
-    has_primary = any(each.name == "patroni_primary" and each.value for node in answering for each in node)
-    unreachable = {name for name, samples in scraped.items() if samples is None}
-    found = container_faults(scraped, config["limits"], config.get("planned", []))
+def unusable(faults: Iterable[Fault]) -> set[str]:
+    """The containers that cannot serve clients."""
+    return {each.instance for each in faults if each.kind in ("unreachable", "no route", "PostgresServerDown")}
+
+
+def container_faults(scraped: Scraped, config: Config) -> list[Fault]:
+    """The faults that follow from one container's metrics alone."""
+    found: list[Fault] = []
+    for name, samples in sorted(scraped.items()):
+        if samples:
+            found += [alert_fault(name, limit, sample) for limit, sample in exceeded(samples, config["limits"])]
+            found += caveats(name, samples)
+            if name in config["entrances"] and not reaches_primary(samples):
+                text = f"{name} cannot reach a primary"
+                found.append(Fault("degraded", text, text, kind="no route", instance=name))
+        else:
+            text = f"{name} does not answer"
+            min_duration = PLANNED_DOWNTIME if name in config.get("planned", []) else MIN_DURATION
+            found.append(Fault("degraded", text, text, min_duration, "unreachable", name, config.get("start", "")))
+    return found
+
+
+def reaches_primary(proxy: Sequence[Sample]) -> bool:
+    names = ("haproxy_backend_active_servers", "haproxy_backend_backup_servers")
+    return any(value for name in names for value in values_of(proxy, name, proxy="primary"))
+
+
+def alert_fault(instance: str, limit: Limit, sample: Sample) -> Fault:
+    labels = {**sample.labels, "instance": instance}
+    fields = {**labels, "value": format_value(sample.value, limit.get("unit"))}
+    return Fault(
+        health=limit["health"],
+        text=fill_template(limit["says"], fields),
+        name=fill_template(limit["says"], labels),
+        min_duration=max(MIN_DURATION, limit.get("lasts", 0)),
+        kind=limit.get("name", ""),
+        instance=instance,
+        remedy=fill_template(limit.get("remedy", ""), fields),
+        slot=labels.get("slot", ""),
+    )
+
+
+def caveats(instance: str, samples: Sequence[Sample]) -> Iterator[Fault]:
+    """Conditions below the alerts' thresholds. They prevent the news of a recovery, or the claim that backups work."""
+    if any(values_of(samples, f"{PREFIX}unknown_seconds")):
+        text = f"{instance} does not report all its metrics"
+        yield Fault("degraded", text, text, NEVER, "metrics unknown", instance)
     for text, applies in {
-        "no node answers": not answering,
-        "no node accepts writes": answering and not has_primary,
-        "clients cannot connect": config["entrances"] and unreachable.issuperset(config["entrances"]),
+        "the last backup attempt has failed": any(values_of(samples, f"{PREFIX}backup_failures")),
+        "files are missing in the repository": any(values_of(samples, f"{PREFIX}backup_damage")),
+        "no backup has been found yet": 0 in values_of(samples, f"{PREFIX}backup_timestamp_seconds"),
     }.items():
         if applies:
-            found.append(Fault("down", text, text))
-    return found
-
-
-def container_faults(
-    scraped: Mapping[str, Sequence[Sample] | None], limits: Sequence[Mapping[str, Any]], planned: Sequence[str] = ()
-) -> list[Fault]:
-    """The faults that follow from one container's metrics alone. The containers in `planned` may be unreachable for longer."""
-    unreachable = sorted((f"{name} does not answer", name) for name, samples in scraped.items() if samples is None)
-    found = [
-        Fault("degraded", text, text, PLANNED_DOWNTIME if name in planned else MIN_DURATION)
-        for text, name in unreachable
-    ]
-    for limit in limits:
-        for instance, samples in scraped.items():
-            for name, labels, value in samples or []:
-                if name == limit["metric"] and (value > limit.get("above", value) or value < limit.get("below", value)):
-                    fields = {**labels, "instance": instance}
-                    text = fill_template(limit["says"], {**fields, "value": format_value(value, limit.get("unit"))})
-                    min_duration = max(MIN_DURATION, limit.get("lasts", 0))
-                    found.append(Fault(limit["health"], text, fill_template(limit["says"], fields), min_duration))
-    return found
-
-
-def fill_template(text: str, fields: Mapping[str, str]) -> str:
-    return re.sub(r"\{(\w+)\}", lambda each: fields.get(each[1], "?"), text)
-
-
-def format_value(value: float, unit: str | None) -> str:
-    if unit == "share":
-        return f"{value:.0%}"
-    if unit == "seconds":
-        return f"{value / 3600:.0f} h" if value > 7200 else f"{value / 60:.0f} min" if value > 120 else f"{value:.0f} s"
-    return f"{value / 1e6:.0f} MB" if unit == "bytes" else f"{value:g}"
+            yield Fault("healthy", text, text, NEVER, "backup caveat", instance)
 
 
 def health_of(faults: Iterable[Fault]) -> str:

@@ -1,6 +1,5 @@
 """Decides when a notification is due. The last one is stored in etcd, so that only one of several hosts sends each."""
 
-import contextlib
 import json
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
@@ -16,7 +15,6 @@ FIRST_DEGRADED_DELAY = (
 )
 REMINDER = 3600  # seconds after which additional faults are sent, while the health stays the same
 LAST_SENT_KEY = "/notify/told"
-FAULTS_PREFIX = "/notify/found/"
 
 
 class Notification(NamedTuple):
@@ -53,24 +51,6 @@ class NotificationStore:
         self.members: Sequence[str] = []
         self.known: Notification | None = None  # as last read from etcd
         self.sent_offline: Notification | None = None  # sent by this host while etcd was unreachable
-        self.found: dict[str, list[Fault]] = {}  # by host, as last read from etcd
-
-    def share(self, name: str, own: list[Fault], others: Sequence[str]) -> list[Fault]:
-        """Publishes the faults that only this host can see, and adds those of the other hosts, so that all hosts reach the same result."""
-        # Without etcd, the last known faults are used. An unreachable etcd is reported as a fault of its own.
-        with contextlib.suppress(OSError):
-            stored = self.call_etcd(
-                "range", {"key": encode(FAULTS_PREFIX), "range_end": encode(f"{FAULTS_PREFIX}~")}
-            ).get("kvs", [])
-            self.found = {
-                decode(each["key"]).removeprefix(FAULTS_PREFIX): [
-                    Fault(*fault) for fault in json.loads(decode(each["value"]))
-                ]
-                for each in stored
-            }
-            if self.found.get(name, []) != own:
-                self.call_etcd("put", {"key": encode(FAULTS_PREFIX + name), "value": encode(json.dumps(own))})
-        return own + [fault for other in others for fault in self.found.get(other, [])]
 
     def read(self) -> Notification | None:
         try:

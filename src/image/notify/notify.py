@@ -14,18 +14,24 @@ import threading
 import time
 import urllib.request
 from collections.abc import Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import certificate
-from faults import SEVERITY, Fault, FaultTimer, Sample, container_faults, find_faults, health_of, parse_samples
+from faults import SEVERITY, Config, Fault, FaultTimer, Scraped, container_faults, find_faults, health_of
 from files import read_text
+from host_reports import HostReports
+from impact import client_impact, recovery_impact
 from metrics import render, serve_metrics
 from notification_state import Notification, NotificationStore, next_notification
+from root_causes import host_faults, root_causes, site_of
+from thresholds import Sample, parse_samples
 from webhook import WEBHOOK_HELP, Message, Webhook
 
 FOLDER = "/etc/postgres-cluster/notify"
 PORT = 8011
 INTERVAL = 10  # seconds
+NAME = socket.gethostname().partition(".")[0]
 
 
 def scrape(url: str) -> list[Sample] | None:
@@ -37,27 +43,43 @@ def scrape(url: str) -> list[Sample] | None:
         return None
 
 
-def scrape_all(urls: Mapping[str, str]) -> dict[str, list[Sample] | None]:
-    return {name: scrape(url) for name, url in urls.items()}
+def scrape_all(urls: Mapping[str, str]) -> Scraped:
+    """Scrapes concurrently, so that the timeouts of a dead host do not add up and delay this host's report."""
+    with ThreadPoolExecutor(max(1, len(urls))) as pool:
+        return dict(zip(urls, pool.map(scrape, urls.values()), strict=True))
 
 
-def host_local_faults(config: Mapping[str, Any], store: NotificationStore) -> list[Fault]:
-    """The faults, from all hosts, of containers that can be scraped only on their own host."""
-    by_host, name = config.get("beside", {}), socket.gethostname().partition(".")[0]
-    if name not in by_host:
-        return []
-    own = container_faults(scrape_all(by_host[name]), config["limits"], config.get("planned", []))
-    return store.share(name, own, [other for other in by_host if other != name])
+def observe(config: Config, reports: HostReports) -> list[Fault]:
+    """All current faults, however short."""
+    by_notifier = config.get("beside", {})
+    if NAME not in by_notifier:
+        return find_faults(scrape_all(config["containers"]), config)
+    others = [each for each in by_notifier if each != NAME and site_of(each, config) == site_of(NAME, config)]
+    own = container_faults(scrape_all(by_notifier[NAME]), config)
+    host_local = reports.share(NAME, own, others, config.get("start", ""))
+    reporting = [NAME, *(each for each in others if reports.age(each) < 2 * INTERVAL)]
+    found = find_faults(scrape_all(config["containers"]), config, host_local)
+    return [*found, *host_faults(found, config, reporting)]
 
 
-def message_of(config: Mapping[str, Any], faults: Sequence[Fault], is_recovery: bool) -> Message:
-    cluster, health = config["cluster"], health_of(faults)
-    reasons = list(dict.fromkeys(each.text for each in sorted(faults, key=lambda each: -SEVERITY.index(each.health))))
-    if reasons:
-        text = f"{cluster} is {health}: {'; '.join(reasons)}\n{config['more']}"
+def message_of(config: Config, lasting: Sequence[Fault], found: Sequence[Fault], is_recovery: bool) -> Message:
+    """Reports `lasting`. Their impact and their causes are judged by all current faults, `found`."""
+    cluster, health = config["cluster"], health_of(lasting)
+    worst_first = sorted(lasting, key=lambda each: -SEVERITY.index(each.health))
+    reasons = list(dict.fromkeys(each.text for each in worst_first))
+    clients, recovery = client_impact(found, config), recovery_impact(found, config, NAME)
+    causes = root_causes(worst_first, found, config)
+    if causes:
+        lines = [f"{cluster} is {health}: {clients}.", f"{recovery[0].upper()}{recovery[1:]}."]
+    elif is_recovery:
+        lines = [f"{cluster} is healthy again"]
     else:
-        text = f"{cluster} is healthy again" if is_recovery else f"{cluster} is healthy. Changes will be reported here"
-    return Message(cluster, health, reasons, text)
+        lines = [f"{cluster} is healthy. Changes will be reported here"]
+    for cause in causes:
+        lines += [f"Cause: {cause.text}", f"What to do: {cause.remedy}" if cause.remedy else config["more"]]
+        if cause.consequences:
+            lines.append(f"Consequences: {'; '.join(cause.consequences)}")
+    return Message(cluster, health, reasons, "\n".join(lines), clients, recovery, [each._asdict() for each in causes])
 
 
 def log(line: str) -> None:
@@ -72,8 +94,10 @@ class Notifier:
         self.undelivered: Message | None = None  # the message whose delivery failed
         self.known: Notification | None = None  # the last sent notification at that time
 
-    def __call__(self, config: Mapping[str, Any], faults: Sequence[Fault], stable_for: float) -> None:
+    def __call__(self, config: Config, faults: Sequence[Fault], found: Sequence[Fault], stable_for: float) -> None:
         before = self.store.read()
+        if not faults and health_of(found) != "healthy":
+            return  # too early to report a fault, but the cluster is not known to be healthy
         if before != self.known:
             self.undelivered = None  # another host has sent it
         to, now = hashlib.sha256(self.webhook.url.encode()).hexdigest()[:16], time.time()
@@ -84,7 +108,7 @@ class Notifier:
             return
         undelivered = self.undelivered
         is_recovery = any(each and each.health != after.health for each in (undelivered, before))
-        message = message_of(config, faults, is_recovery)
+        message = message_of(config, faults, found, is_recovery)
         late = (
             f"\nEarlier notification that could not be delivered: {undelivered.text}"
             if undelivered and undelivered.health != message.health
@@ -105,15 +129,16 @@ def main() -> None:
     # PID 1 ignores signals that it has no handler for, and Docker would wait for two minutes.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit())
     timer, store, webhook = FaultTimer(time.monotonic), NotificationStore(), Webhook(time.monotonic)
-    notifier = Notifier(store, webhook)
+    notifier, reports = Notifier(store, webhook), HostReports(store.call_etcd, time.monotonic)
     render_metrics = lambda: render(webhook.metrics(), WEBHOOK_HELP)
     threading.Thread(target=serve_metrics, args=(PORT, render_metrics), daemon=True).start()
     while True:
         config = json.loads(read_text(f"{FOLDER}/config.json"))  # `up` may have changed it
-        store.members = config.get("etcd_by_notifier", {}).get(socket.gethostname().partition(".")[0], config["etcd"])
+        store.members = config.get("etcd_by_notifier", {}).get(NAME, config["etcd"])
         webhook.configure(read_text(f"{FOLDER}/url").strip(), read_text(f"{FOLDER}/ca.crt"))
-        faults = timer([*find_faults(scrape_all(config["containers"]), config), *host_local_faults(config, store)])
-        notifier(config, faults, timer.seconds_without_worse(health_of(faults)))
+        found = observe(config, reports)
+        faults = timer(found)
+        notifier(config, faults, found, timer.seconds_without_worse(health_of(faults)))
         time.sleep(INTERVAL)
 
 

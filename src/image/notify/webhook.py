@@ -23,6 +23,9 @@ class Message(NamedTuple):
     health: str
     reasons: Sequence[str]
     text: str
+    clients: str = ""
+    recovery: str = ""
+    causes: Sequence[Mapping[str, Any]] = ()
 
 
 def payload(host: str, message: Message, path: str = "") -> Mapping[str, Any]:

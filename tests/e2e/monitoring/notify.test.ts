@@ -34,9 +34,16 @@ describe("on one host", () => {
     await cluster.container(standby).handle.stop();
     expect(await next(2)).toMatchObject({ cluster: cluster.name, health: "degraded" });
     expect(webhook.heard[1]!.reasons).toContain(`${standby} does not answer`);
+    expect(webhook.heard[1]).toMatchObject({
+      clients: "clients can write",
+      causes: [{ text: `${standby} does not answer` }],
+    });
     await cluster.container(primary).handle.stop();
     expect(await next(3)).toMatchObject({ health: "down", reasons: expect.arrayContaining(["no node answers"]) });
-    await cluster.up();
+    const { text, causes } = webhook.heard[2]!;
+    expect(text).toMatch(/^\w+ is down: clients cannot write\.\n.*point-in-time recovery.*\nCause: pg-/);
+    expect(causes).toHaveLength(1);
+    await cluster.paste(/What to do: `(.*?)`/.exec(text)![1]!);
     expect(await next(4)).toMatchObject({ health: "healthy", reasons: [] });
     expect(webhook.heard).toHaveLength(4);
   });
@@ -63,7 +70,7 @@ describe("on one host", () => {
   });
 });
 
-test("a fault that only one of several hosts can observe is reported, exactly once", {
+test("a fault that only one of several hosts can observe is reported once, and a dead host as one cause", {
   timeout: 1_200_000,
 }, async () => {
   await using spread = await ClusterOnHosts.start(3, 2);
@@ -80,4 +87,9 @@ test("a fault that only one of several hosts can observe is reported, exactly on
   expect(webhook.reasons()).toHaveLength(2);
   await cluster.container("backup").handle.start();
   await expectNotified([], ["backup does not answer"], []);
+  expect(webhook.heard()[1]!.recovery).toContain("the backup service is unavailable");
+  hosts.kill(2);
+  await expect
+    .poll(() => webhook.heard()[3]?.causes, { timeout: 180_000 })
+    .toMatchObject([{ text: `host h2 (${hosts.address(2)}) does not answer` }]);
 });

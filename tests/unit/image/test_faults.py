@@ -1,6 +1,7 @@
 import unittest
 
-from faults import FaultTimer, Sample, find_faults, parse_samples
+from faults import FaultTimer, find_faults
+from thresholds import Sample, parse_samples
 
 
 class Labels(unittest.TestCase):
@@ -13,7 +14,8 @@ class DuringAnUpgrade(unittest.TestCase):
     def test_a_container_that_a_step_replaces_is_reported_only_if_it_stays_away(self) -> None:
         now = [0.0]
         timer = FaultTimer(lambda: now[0])
-        scraped = {"pg-1": [Sample("patroni_primary", {}, 1)], "pg-2": None, "backup-other": None}
+        primary = [Sample("patroni_primary", {}, 1), Sample("patroni_postgres_running", {}, 1)]
+        scraped = {"pg-1": primary, "pg-2": None, "backup-other": None}
         config = {"nodes": ["pg-1", "pg-2"], "entrances": [], "limits": [], "planned": ["backup-other"]}
 
         def reported_at(seconds: float) -> list[str]:

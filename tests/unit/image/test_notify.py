@@ -8,9 +8,11 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 from io import BytesIO
 from typing import Any, ClassVar
 
-from faults import Fault, FaultTimer, Sample, health_of, find_faults, parse_samples
+from faults import Fault, FaultTimer, health_of, find_faults
+from host_reports import HostReports
 from notify import Notifier
-from notification_state import NotificationStore, Notification
+from notification_state import Notification
+from thresholds import Sample, parse_samples
 from webhook import Message, Webhook, payload, post, redacted_reason
 
 SLOT = {
@@ -23,7 +25,7 @@ SLOT = {
 
 
 def node(is_primary: int, *more: Sample) -> list[Sample]:
-    return [Sample("patroni_primary", {}, is_primary), *more]
+    return [Sample("patroni_primary", {}, is_primary), Sample("patroni_postgres_running", {}, 1), *more]
 
 
 def config(*nodes: str, **more: Any) -> dict[str, Any]:
@@ -45,9 +47,9 @@ class Faults(unittest.TestCase):
         self.assertEqual(found[-1].text, "clients cannot connect")
 
     def test_limits_of_alerts(self) -> None:
-        sent = list(parse_samples('postgres_cluster_slot_kept_ratio{slot="cdc"} 0.91\npatroni_primary{scope="x"} 1\n'))
-        found = find_faults({"a": sent}, config("a", limits=[SLOT]))
-        self.assertEqual([each.text for each in found], ["slot cdc holds back 91%"])
+        sent = list(parse_samples('postgres_cluster_slot_kept_ratio{slot="cdc"} 0.91\n'))
+        found = find_faults({"a": node(1, *sent)}, config("a", limits=[SLOT]))
+        self.assertEqual([each.text for each in found], ["slot cdc holds back 91 %"])
 
     def test_a_fault_lasts_while_its_figures_change(self) -> None:
         now = [0.0]
@@ -57,35 +59,57 @@ class Faults(unittest.TestCase):
         )
         self.assertEqual(timer(held(0.81)), [])
         now[0] = 31
-        self.assertEqual([each.text for each in timer(held(0.92))], ["slot cdc holds back 92%"])
+        self.assertEqual([each.text for each in timer(held(0.92))], ["slot cdc holds back 92 %"])
         now[0] = 40
         self.assertEqual(
             (timer([]), timer.seconds_without_worse("healthy"), timer.seconds_without_worse("down")), ([], 9, 40)
         )
         self.assertEqual(timer(held(0.95)), [])
 
+    def test_missing_metrics_are_no_recovery(self) -> None:
+        now = [0.0]
+        timer = FaultTimer(lambda: now[0])
+        for part, without_outage in (("disk", 100), ("server", 0)):
+            now[0] += 100
+            unknown = Sample("postgres_cluster_unknown_seconds", {"part": part}, 100)
+            self.assertEqual(timer(find_faults({"a": node(1, unknown)}, config("a"))), [])
+            self.assertEqual(timer.seconds_without_worse("healthy"), 0)
+            self.assertEqual(timer.seconds_without_worse("degraded"), without_outage)
+
 
 class Sharing(unittest.TestCase):
+    def setUp(self) -> None:
+        self.kept, self.has_etcd, self.now = dict[str, str](), True, 0.0
+        self.hosts = {name: HostReports(self.call_etcd, lambda: self.now) for name in "ab"}
+
+    def call_etcd(self, path: str, body: Any) -> Any:
+        if not self.has_etcd:
+            raise OSError("there is no etcd")
+        if path == "put":
+            self.kept[body["key"]] = body["value"]
+        return {"kvs": [{"key": key, "value": value} for key, value in self.kept.items()]}
+
+    def share(self, name: str, *own: Fault) -> list[str]:
+        others = [each for each in self.hosts if each != name]
+        return [each.text for each in self.hosts[name].share(name, own, others, "start it")]
+
     def test_each_host_knows_what_the_others_have_found(self) -> None:
-        kept, answers = dict[str, str](), [True]
+        self.share("b", fault("degraded", "backups fail"))
+        self.assertEqual(self.share("a"), ["backups fail"])
+        self.assertEqual(self.hosts["a"].share("a", [], [], ""), [])  # b is no longer declared
+        self.has_etcd = False
+        self.assertEqual(self.share("a"), ["backups fail"])
+        self.has_etcd = True
+        self.assertEqual(self.share("b") + self.share("a"), [])
 
-        class Shared(NotificationStore):
-            def call_etcd(self, path: str, body: Any) -> Any:
-                if not answers[0]:
-                    raise OSError("there is no etcd")
-                if path == "put":
-                    kept[body["key"]] = body["value"]
-                return {"kvs": [{"key": key, "value": value} for key, value in kept.items()]}
-
-        a, b, failed = Shared(), Shared(), fault("degraded", "backups fail")
-        self.assertEqual((a.share("a", [], ["b"]), kept), ([], {}))
-        self.assertEqual(b.share("b", [failed], ["a"]), [failed])
-        self.assertEqual(a.share("a", [], ["b"]), [failed])
-        self.assertEqual(a.share("a", [], ["c"]), [])  # b is no longer declared
-        answers[0] = False
-        self.assertEqual(a.share("a", [], ["b"]), [failed])
-        answers[0] = True
-        self.assertEqual(b.share("b", [], ["a"]) + a.share("a", [], ["b"]), [])
+    def test_a_missing_or_stale_report_is_a_fault(self) -> None:
+        silent = ["b does not report on the containers of its host"]
+        self.assertEqual(self.share("a"), silent)
+        self.assertEqual(self.share("b") + self.share("a"), [])
+        self.now = 50
+        self.assertEqual(self.share("a"), silent)
+        self.share("b")
+        self.assertEqual(self.share("a"), [])
 
 
 class Etcd:
@@ -117,12 +141,12 @@ class Host:
     def send(self, _: str, message: Message, ca: str) -> None:
         if not self.reaches:
             raise OSError("no route to host")
-        self.heard.append(message.text)
+        self.heard.append(f"{message.health}: {'; '.join(message.reasons)}" if message.reasons else message.text)
 
     def __call__(self, *faults: Fault, quiet: float = 60) -> list[str]:
         self.now += 1000
         self.heard = []
-        self.notifier(config(), faults, quiet)
+        self.notifier(config(), faults, faults, quiet)
         return self.heard
 
 
@@ -137,9 +161,9 @@ class Notifications(unittest.TestCase):
         self.assertEqual(sent(quiet=0), [])
         self.assertEqual(sent(), ["shop is healthy. Changes will be reported here"])
         self.assertEqual(sent(), [])
-        self.assertEqual(sent(silent), ["shop is degraded: b is silent\nmore"])
+        self.assertEqual(sent(silent), ["degraded: b is silent"])
         self.assertEqual(sent(silent), [])
-        self.assertEqual(sent(silent, no_primary), ["shop is down: no primary; b is silent\nmore"])
+        self.assertEqual(sent(silent, no_primary), ["down: no primary; b is silent"])
         # A flapping fault is reported once.
         self.assertEqual(sent(quiet=10), [])
         self.assertEqual(sent(silent, no_primary), [])
@@ -148,7 +172,7 @@ class Notifications(unittest.TestCase):
     def test_a_cluster_that_was_never_healthy(self) -> None:
         host, old = Host(Etcd()), fault("degraded", "packages are old")
         self.assertEqual(host(fault("down", "no primary"), quiet=300), [])
-        self.assertEqual(host(old, quiet=300), ["shop is degraded: packages are old\nmore"])
+        self.assertEqual(host(old, quiet=300), ["degraded: packages are old"])
 
     def test_a_lasting_fault_does_not_hide_later_ones(self) -> None:
         etcd = Etcd()
@@ -159,7 +183,7 @@ class Notifications(unittest.TestCase):
         self.assertEqual(host(old, new), [])
         assert etcd.sent
         etcd.sent = etcd.sent._replace(at=etcd.sent.at - 3600)
-        self.assertEqual(host(old, new), ["shop is degraded: packages are old; b is silent\nmore"])
+        self.assertEqual(host(old, new), ["degraded: packages are old; b is silent"])
 
     def test_a_new_url_gets_the_current_state(self) -> None:
         host = Host(Etcd())
@@ -176,7 +200,7 @@ class Notifications(unittest.TestCase):
         silent = fault("degraded", "b is silent")
         self.assertEqual(cut_off(silent), [])
         self.assertEqual([each.labels for each in cut_off.webhook.metrics()], [{"reason": "no route to host"}])
-        self.assertEqual(other(silent), ["shop is degraded: b is silent\nmore"])
+        self.assertEqual(other(silent), ["degraded: b is silent"])
         cut_off.reaches = True
         self.assertEqual(cut_off(silent), [])
 
@@ -194,8 +218,18 @@ class Notifications(unittest.TestCase):
         host(fault("down", "no primary"))
         host()
         host.reaches = True
-        late = "shop is healthy again\nEarlier notification that could not be delivered: shop is down: no primary\nmore"
-        self.assertEqual([host(), host()], [[late], []])
+        (late,) = host()
+        self.assertIn("shop is healthy again\nEarlier notification that could not be delivered: shop is down", late)
+        self.assertIn("Cause: no primary", late)
+        self.assertEqual(host(), [])
+
+    def test_a_new_url_is_not_told_healthy_while_a_fault_is_pending(self) -> None:
+        host = Host(Etcd())
+        host()
+        host.heard.clear()
+        host.webhook.configure("https://example.com/other")
+        host.notifier(config(), [], [fault("down", "no primary")], 0)
+        self.assertEqual(host.heard, [])
 
 
 class Webserver(BaseHTTPRequestHandler):
@@ -221,7 +255,9 @@ class Posting(unittest.TestCase):
             address = f"127.0.0.1:{server.server_port}"
             message = Message("shop", "down", ["a"], "text")
             post(f"http://me:p%40ss@{address}/200/ü", message)
-            self.assertEqual(Webserver.heard, [("Basic bWU6cEBzcw==", message._asdict() | {"reasons": ["a"]})])
+            self.assertEqual(
+                Webserver.heard, [("Basic bWU6cEBzcw==", message._asdict() | {"reasons": ["a"], "causes": []})]
+            )
             # Following a redirect would drop the message.
             with self.assertRaises(urllib.error.HTTPError):
                 post(f"http://{address}/301", message)
