@@ -6,6 +6,7 @@ import { awaitForegroundChild } from "../util/signals.ts";
 /** Each check is a script, relative to node_modules, and its arguments. */
 const checks = [
   ["typescript/bin/tsc", "--project", "tsconfig.json"],
+  ["typescript/bin/tsc", "--project", "src/health/page/browser"],
   ["@biomejs/biome/bin/biome", "check"],
   ["pyright/index.js"],
   ["../tools/ruff.ts"],

@@ -2,12 +2,12 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
-import { escapeHtml, type HistorySample, renderPage } from "../health/page.ts";
-import { readStatus } from "../health/status.ts";
+import type { Page } from "../health/page/document.ts";
+import { readSnapshot } from "../health/page/snapshot.ts";
+import { renderErrorPage, renderStatusPage } from "../health/page/statusPage.ts";
 import { readTop } from "../health/top/readTop.ts";
 import { type TopSection, topSections } from "../health/top/sections.ts";
 import type { ClusterPlan } from "../model/clusterPlan.ts";
-import { fetchInContainer } from "../observe/metrics.ts";
 import { Connections } from "../postgres/connections.ts";
 import { loadRunningPlan } from "../reconcile/loadPlan.ts";
 import { prepare } from "../toolchain/prepare.ts";
@@ -42,10 +42,14 @@ export async function open({ stack, port = 0 }: OpenOptions): Promise<number> {
   });
 }
 
-async function buildPage(stack: string, connections: Connections): Promise<string> {
-  const plan = await loadRunningPlan(stack); // the stack file may have been edited
-  const [status, samples] = await Promise.all([readStatus(plan, connections), readLastHour(plan)]);
-  return renderPage(status, samples, Date.now(), status.health === "down" ? [] : await readTopSections(plan));
+async function buildPage(stack: string, connections: Connections): Promise<Page> {
+  try {
+    const plan = await loadRunningPlan(stack); // the stack file may have been edited
+    const snapshot = await readSnapshot(plan, connections);
+    return renderStatusPage(snapshot, snapshot.status.health === "down" ? [] : await readTopSections(plan));
+  } catch (error) {
+    return renderErrorPage(stack, (error as Error).message);
+  }
 }
 
 /** An error is shown in place of the lists, so that the page still has the cluster's status. */
@@ -57,29 +61,17 @@ async function readTopSections(plan: ClusterPlan): Promise<TopSection[]> {
   }
 }
 
-/** Reads the last hour's samples from each node; none from a node that is not responding. */
-async function readLastHour(plan: ClusterPlan): Promise<Record<string, HistorySample[]>> {
-  const entries = plan.nodes.map(async ({ name }) => [
-    name,
-    JSON.parse((await fetchInContainer(plan, name, "8008/hour")) || "[]"),
-  ]);
-  return Object.fromEntries(await Promise.all(entries));
-}
-
 /** Accepts only local host names, as a defence against DNS rebinding. */
-async function serve(request: IncomingMessage, response: ServerResponse, page: () => Promise<string>): Promise<void> {
+async function serve(request: IncomingMessage, response: ServerResponse, page: () => Promise<Page>): Promise<void> {
   const isLocal = /^(127\.0\.0\.1|localhost)(:\d+)?$/.test(request.headers.host ?? "");
   if (request.method !== "GET" || request.url !== "/" || !isLocal) {
     response.writeHead(isLocal ? 404 : 403).end();
     return;
   }
-  const text = await page().catch(
-    (error: Error) =>
-      `<!doctype html><meta http-equiv="refresh" content="10"><title>No answer</title><pre>${escapeHtml(error.message)}</pre>`,
-  );
+  const { text, policy } = await page();
   response.writeHead(200, {
     "Content-Type": "text/html; charset=utf-8",
-    "Content-Security-Policy": "default-src 'none'; style-src 'unsafe-inline'; img-src data:; frame-ancestors 'none'",
+    "Content-Security-Policy": `${policy}; frame-ancestors 'none'`,
     "Cache-Control": "no-store",
   });
   response.end(text);

@@ -1,7 +1,7 @@
 import pg from "pg";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import type { Top } from "../../../src/health/top/readTop.ts";
-import { loadInBrowser } from "../../support/browser.ts";
+import { startBrowser } from "../../support/browser.ts";
 import { freePorts, startCluster, type TestCluster } from "../../support/cluster.ts";
 import { query } from "../../support/query.ts";
 
@@ -100,7 +100,11 @@ test("names and statements stay text, in a terminal and in a browser", async () 
   const serving = cluster.try("open", "--port", `${port}`);
   try {
     await expect.poll(() => fetch(`http://127.0.0.1:${port}/none`), { timeout: 60_000 }).toMatchObject({ status: 404 });
-    const dom = await loadInBrowser(cluster.name, `http://127.0.0.1:${port}`);
+    await using browser = await startBrowser();
+    const { page, errors } = await browser.newTab();
+    await page.goto(`http://127.0.0.1:${port}`);
+    const dom = await page.innerHTML("main");
+    expect(errors).toEqual([]);
     expect(dom).toContain(`<td>public."&lt;img src=x onerror=alert(1)&gt;&lt;/td&gt; [2J"</td>`);
     expect(dom).toContain("&lt;script&gt;document.title = 1&lt;/script&gt;");
     expect(dom).not.toMatch(/<img|<script/);
@@ -108,6 +112,34 @@ test("names and statements stay text, in a terminal and in a browser", async () 
     cluster.kill();
     await serving;
   }
+});
+
+test("the status page shows a switchover, and a stopped standby as the root cause", async () => {
+  const eventually = { timeout: 120_000 };
+  const before = await cluster.primary();
+  await cluster.run("switchover");
+  const after = await cluster.primary();
+  const port = await freePorts();
+  await using browser = await startBrowser();
+  const { page } = await browser.newTab();
+  const serving = cluster.try("open", "--port", `${port}`);
+  try {
+    await expect.poll(() => fetch(`http://127.0.0.1:${port}/none`), eventually).toMatchObject({ status: 404 });
+    await page.goto(`http://127.0.0.1:${port}`);
+    expect(await page.textContent(".primary b")).toBe(after);
+    expect(await page.textContent(`.link.good[data-to=${before}]`)).toMatch(/lag [\d.]+ \w?B/);
+    await page.getByText(`${after} promoted`).first().waitFor();
+    await page.locator(".time-line .band.good").waitFor();
+    await cluster.container(before).handle.stop();
+    await page.locator(`#node-${before}`).getByText("exited").waitFor();
+    expect(await page.textContent(".cause b")).toContain(before);
+    await cluster.paste((await page.textContent(".cause dd code"))!);
+    await expect.poll(() => page.textContent("#health"), eventually).toBe("healthy");
+  } finally {
+    cluster.kill();
+    await serving;
+  }
+  await expect.poll(() => page.textContent("#health"), eventually).toBe("unknown");
 });
 
 test("a tuned node with full buffers and 60 sorting sessions is not killed for memory", async () => {
