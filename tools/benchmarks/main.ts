@@ -19,6 +19,7 @@ import { importContestants } from "./import.ts";
 import { poolContestants } from "./pool.ts";
 import { type Benchmark, measureSeconds, type Run } from "./run.ts";
 import { siteContestants } from "./sites.ts";
+import { statusBenchmark } from "./status.ts";
 import { subscriberContestants } from "./subscriber.ts";
 import { throughputContestants } from "./throughput.ts";
 import { copyContestants, pauseContestants, upgradeLatencyContestants } from "./upgrade.ts";
@@ -109,6 +110,7 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
       ];
     },
   },
+  status: statusBenchmark,
   backup: {
     title: "a full backup of 2 GB, taken from a standby",
     unit: "s",
