@@ -36,6 +36,7 @@ export function gather(plan: ClusterPlan, connections: Connections, options: Gat
   const withData = plan.containers.filter(({ role, keeps }) => keeps !== undefined && role !== "backup");
   const common = allOf<Omit<Evidence, "at">>({
     plan,
+    isForUp: !load,
     containers: byName(plan.containers, (name) => readContainerState(plan, name)),
     servers,
     patroni: byName(plan.scopes, (_, scope) => readPatroni(plan, scope, arbiter)),

@@ -15,9 +15,12 @@ export interface Impact {
 
 /** `down`: why clients cannot write. */
 export const describeImpact = (evidence: Evidence, findings: readonly Finding[], down: readonly string[]): Impact => ({
-  clients: down.length > 0 ? `Clients cannot write: ${down[0]}` : describeClients(evidence, findings),
+  clients: down.length > 0 ? describeOutage(down[0]!) : describeClients(evidence, findings),
   recovery: describeRecovery(evidence, findings),
 });
+
+const describeOutage = (reason: string) =>
+  reason.startsWith("clients ") ? reason.replace("c", "C") : `Clients cannot write: ${reason}`;
 
 /**
  * Why clients cannot write to their scope, which in mode logical is the publisher's. `isReachable`: the endpoint

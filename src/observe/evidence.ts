@@ -18,6 +18,8 @@ export interface Evidence {
   readonly plan: ClusterPlan;
   /** Milliseconds since the epoch. */
   readonly at: number;
+  /** Set for the checks of `up`, which must not fail for work that only begins or ends after them. */
+  readonly isForUp?: boolean;
   /** By container: the nodes, `arbiter`, `proxy` and so on. */
   readonly containers: Readonly<Record<string, ContainerState>>;
   /** By node: the server's state, or why it could not be read. */

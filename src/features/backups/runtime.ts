@@ -39,11 +39,14 @@ function unreadable(error: BackupContainerError): Evidence["backups"] {
   return { ...noAnswer(error), ...(failedContainer && { failedContainer }) };
 }
 
+/** By then, a backup container that finds no backup has begun one. */
+const startUpMs = 60_000;
+
 const walSegmentBytes = 16 * 1024 * 1024;
 
 /** Checks the last backup and its restore test, and that the WAL archive covers everything written since. */
 export function examineBackups(evidence: Evidence): Finding[] {
-  const { plan, backups, at } = evidence;
+  const { plan, backups } = evidence;
   if (!plan.backups) return [];
   // A backup container that is not running is reported by the container check.
   const isUnresponsive = "noAnswer" in backups && evidence.containers.backup?.state === "running";
@@ -55,7 +58,7 @@ export function examineBackups(evidence: Evidence): Finding[] {
     const state = "noAnswer" in backups ? undefined : backups.find((each) => each.scope === scope.name)!;
     const label = plan.scopes.length > 1 ? scope.name : undefined;
     return [
-      state && examineLatest(state, plan, scope, at, label),
+      state && examineLatest(state, evidence, scope, label),
       ...examineDamagedPages(state?.backups.at(-1), plan, scope, primary?.name),
       primary && (examineArchiveBacklog(primary, plan) ?? (state && examineWalArchive(state, primary, plan.stack))),
     ].filter((each) => each !== undefined);
@@ -65,9 +68,8 @@ export function examineBackups(evidence: Evidence): Finding[] {
 
 function examineLatest(
   { doing, fault, code, failures, backups, restorableSince, damage }: ScopeBackups,
-  plan: ClusterPlan,
+  { plan, at, isForUp, containers }: Evidence,
   scope: ScopePlan,
-  at: number,
   label?: string,
 ): Finding {
   const { stack, backups: { repository } = {} } = plan;
@@ -77,12 +79,25 @@ function examineLatest(
     return code ? finding : needing(finding, "writes");
   }
   const newest = backups.at(-1);
+  if (
+    newest === undefined &&
+    !doing &&
+    !fault &&
+    !isForUp &&
+    at - Date.parse(containers.backup?.since ?? "") > startUpMs
+  )
+    return fail(
+      "backup",
+      "there is no backup, and none is running",
+      `${commandLine("backup")} --stack ${stack}`,
+      label,
+    );
   if (newest === undefined) return pass("backup", `the first backup is under way${doing ? `: ${doing}` : ""}`, label);
   const damageList = damage.slice(0, 3).join(", ");
   if (restorableSince === undefined) {
     const detail = `the repository is damaged: ${damageList}`;
     // The next backup starts automatically, as when backups are turned on again, and may take longer than `up` waits.
-    if (!fault && doing?.includes("backup"))
+    if (!fault && doing && (isForUp || doing.includes("backup")))
       return pass("backup", `${damageList}; the next backup is under way: ${doing}`, label);
     const remedy = `\`${commandLine("backup")} --stack ${stack} --full\`: point-in-time recovery works again from that backup on`;
     return fail("backup", detail, remedy, label);

@@ -47,8 +47,8 @@ export const upgrade: RuntimeFeature = {
       });
     return { upgrade: (await Promise.all(findings)).flat() };
   },
-  // Only `status` and `verify` ask for metrics. `up` does not depend on this replication, and `upgrade` runs `up` to repair it.
-  examine: ({ upgrade = [], metrics }) => upgrade.filter(({ result }) => metrics || result !== "unknown"),
+  // `up` does not depend on this replication, and `upgrade` runs `up` to repair it.
+  examine: ({ upgrade = [], isForUp }) => upgrade.filter(({ result }) => !isForUp || result !== "unknown"),
   reconcile: reconcileUpgrade,
 };
 

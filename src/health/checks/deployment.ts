@@ -3,7 +3,7 @@ import { breaking, type Finding, fail, upRepairs } from "../../model/finding.ts"
 import type { Deployment } from "../../observe/deployment.ts";
 import type { Evidence } from "../../observe/evidence.ts";
 
-type DeploymentEvidence = Pick<Evidence, "plan" | "containers" | "deployments" | "metrics">;
+type DeploymentEvidence = Pick<Evidence, "plan" | "containers" | "deployments" | "isForUp">;
 
 /** Compares each host's configuration files, certificates and image with what the last `up` deployed. */
 export function examineDeployments(evidence: DeploymentEvidence): Finding[] {
@@ -30,8 +30,8 @@ export function examineDeployments(evidence: DeploymentEvidence): Finding[] {
     const stale = findStaleContainers(evidence, onHost, newest.image);
     if (stale.length > 0)
       return fail("files", `these containers do not run the image of ${lastUp}: ${list(stale)}`, upRepairs(plan), name);
-    // Only for `status` and `verify`, which ask for metrics: `up` writes the record after its own verification.
-    if (evidence.metrics && record && record.spec !== newestRecord!.spec)
+    // `up` writes the record after its own verification.
+    if (!evidence.isForUp && record && record.spec !== newestRecord!.spec)
       return fault(`host ${host} has an older configuration: the last \`up\` did not reach that host`);
     return [];
   });

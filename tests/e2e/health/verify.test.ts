@@ -150,7 +150,7 @@ const rounds: readonly Round[] = [
     },
   },
   {
-    status: /: down\n.*clients cannot connect to/,
+    status: /: down\n.*Clients cannot connect to/,
     faults: {
       "the proxy is stopped": {
         inflict: (on) => on.container("proxy").stop(),

@@ -28,7 +28,6 @@ test.for<[Partial<typeof current>, string | undefined]>([
   const container = { state: "running", image: earlier.image };
   const findings = examineDeployments({
     plan,
-    metrics: {},
     containers: { "proxy-a": container, "pool-a": container },
     deployments: { "arbiter-a": deployed(earlier), "arbiter-b": deployed(current), "arbiter-c": { noAnswer: "down" } },
   });
