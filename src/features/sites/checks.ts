@@ -35,6 +35,8 @@ export function examineSites(evidence: Evidence): Finding[] {
 
 const containersOn = (plan: ClusterPlan, site: string) => plan.containers.filter((each) => siteOf(plan, each) === site);
 const nodesOn = (plan: ClusterPlan, site: string) => plan.nodes.filter((each) => siteOf(plan, each) === site);
+const arbitersOn = (plan: ClusterPlan, site: string) =>
+  containersOn(plan, site).filter(({ role }) => role === "arbiter");
 const dependencies = (containers: readonly ContainerPlan[]) =>
   containers.map(({ name }): Dependency => `container ${name}`);
 const networks = (containers: readonly ContainerPlan[]) => containers.map(({ name }): Dependency => `network ${name}`);
@@ -43,7 +45,8 @@ const networks = (containers: readonly ContainerPlan[]) => containers.map(({ nam
 function missingReports(plan: ClusterPlan, nodes: readonly ContainerPlan[]): Finding {
   const detail = `the state of the sites is not known: no report from ${nodes.map(({ name }) => name).join(", ")}`;
   const finding = unknown("site", detail, `see the node's log: ${logsCommand(plan.stack, nodes[0]!.name)}`);
-  return needing(finding, "etcd", ...nodes.flatMap(({ name }) => reaching(name)));
+  const needed = [...nodes, ...arbitersOn(plan, siteOf(plan, nodes[0]!)!)];
+  return needing(finding, "etcd", ...needed.flatMap(({ name }) => reaching(name)));
 }
 
 function examineWithoutPrimary(evidence: Evidence): Finding[] {
@@ -90,7 +93,8 @@ function examineCandidate(evidence: Evidence, candidate: SiteReport): Finding {
   // The hosts answer, so the nodes can probably be started, which loses nothing.
   const fallback = `If site ${other} is lost, and no client writes there: ${takeoverCommand(plan, node)}`;
   const remedy = `see the node's log: \`${logsCommand(plan.stack, nodesOn(plan, other)[0]!.name)}\`. ${fallback}`;
-  return needing({ ...fail("site", detail, remedy), fallback }, "etcd", ...dependencies(nodesOn(plan, other)));
+  const needs = dependencies([...nodesOn(plan, other), ...arbitersOn(plan, other)]);
+  return needing({ ...fail("site", detail, remedy), fallback }, "etcd", ...needs);
 }
 
 function examineStandbySite(evidence: Evidence, primary: SiteReport): Finding {
@@ -126,7 +130,8 @@ function examineStandbySite(evidence: Evidence, primary: SiteReport): Finding {
     return breaking(fail("site", detail, remedy), ...networks(containersOn(plan, site)));
   }
   const remedy = `see the node's log: ${logsCommand(plan.stack, nodes[0]!.name)}`;
-  return needing(fail("site", detail, remedy), ...nodes.flatMap(({ name }) => streamingTo(name)));
+  const needs = [...nodes.flatMap(({ name }) => streamingTo(name)), ...dependencies(arbitersOn(plan, site))];
+  return needing(fail("site", detail, remedy), ...needs);
 }
 
 /** Names what a disaster on the primary site would destroy besides its nodes. */

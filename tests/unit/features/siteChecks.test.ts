@@ -68,7 +68,7 @@ describe("the check `site`", () => {
   test("a lost site is a root cause, but stopped nodes explain their site's silence", () => {
     expect(examine([cutOff], { east: "unknown" }).breaks).toContain("writes");
     const { breaks, needs } = examine([cutOff], { east: "exited" });
-    expect([breaks, needs]).toEqual([undefined, ["etcd", "container pg-1"]]);
+    expect([breaks, needs]).toEqual([undefined, ["etcd", "container pg-1", "container arbiter-east"]]);
   });
 
   test("a broken link explains the faults of the standby site's containers", () => {
