@@ -88,16 +88,22 @@ async function restart(patroni: Patroni, member: Member): Promise<void> {
   );
 }
 
-type Pending = Pick<Member, "role" | "pending_restart_reason">;
+type Pending = Pick<Member, "role" | "lag" | "pending_restart_reason">;
 
 /**
  * Chooses the next node to restart. Standbys go first, so that they are ready when the primary restarts. If a limit is lowered, the
- * primary goes first: a standby keeps the higher value until it has replayed the lower one.
+ * primary goes first: a standby keeps the higher value until it has replayed the lower one. Of the standbys, the most lagged
+ * goes first, so that the best candidate for a failover is the last to risk the new settings.
  */
 export function nextToRestart<M extends Pending>(pending: readonly M[]): M | undefined {
   const primary = pending.find(({ role }) => role === "leader");
-  return primary && lowersLimit(primary) ? primary : (pending.find((each) => each !== primary) ?? primary);
+  if (primary && lowersLimit(primary)) return primary;
+  const standbys = pending.filter((each) => each !== primary);
+  return standbys.toSorted((a, b) => lagOf(b) - lagOf(a))[0] ?? primary;
 }
+
+/** In bytes. An unknown lag counts as the largest. */
+const lagOf = ({ lag }: Pending): number => (typeof lag === "number" ? lag : Number.MAX_SAFE_INTEGER);
 
 const lowersLimit = ({ pending_restart_reason: reason = {} }: Pending) =>
   standbyLimits.some((name) => name in reason && Number(reason[name]!.new_value) < Number(reason[name]!.old_value));

@@ -61,3 +61,10 @@ test("only raising, or only lowering, limits takes one step", () => {
     { max_connections: 60, max_worker_processes: 16 },
   ]);
 });
+
+test("the most lagged standby restarts first, and an unknown lag counts as the largest", () => {
+  const pending = [{ role: "leader" }, { role: "replica", lag: 0 }, { role: "replica", lag: 900 }] as const;
+  expect(nextToRestart(pending)).toBe(pending[2]);
+  const silent = { role: "replica", lag: "unknown" } as const;
+  expect(nextToRestart([...pending, silent])).toBe(silent);
+});
