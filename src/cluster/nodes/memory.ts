@@ -8,8 +8,12 @@ const megabyte = 2 ** 20;
 /** Memory needed besides `shared_buffers`, for Patroni and a few sessions. */
 const overheadBytes = 128 * megabyte;
 
-const bufferBytes = (buffers = findParameter({}, "shared_buffers")!.boot): number =>
+export const bufferBytes = (buffers = findParameter({}, "shared_buffers")!.boot): number =>
   parseNumber(buffers, "8kB")! * 8192;
+
+/** The image's per-process memory limit always allows a query at least a quarter of the memory. */
+const leastMemoryFor = (buffers: number): number =>
+  Math.ceil(Math.max(buffers + overheadBytes, buffers / 0.75) / megabyte) * megabyte;
 
 /**
  * Why `memory` bytes are too little for these `shared_buffers`; undefined if they are enough. A server starts with any
@@ -18,8 +22,7 @@ const bufferBytes = (buffers = findParameter({}, "shared_buffers")!.boot): numbe
  */
 export function checkBufferMemory(memory: number, buffers?: string): string | undefined {
   const bytes = bufferBytes(buffers);
-  // The image's per-process memory limit always allows a query at least a quarter of the memory.
-  const required = Math.ceil(Math.max(bytes + overheadBytes, bytes / 0.75) / megabyte) * megabyte;
+  const required = leastMemoryFor(bytes);
   if (memory >= required) return undefined;
   const [has, needs, size] = [memory, required, bytes].map((each) => formatNumber(each, "B"));
   return `shared_buffers of ${size} need at least ${needs} of memory, but the node has ${has}: PostgreSQL will be OOM-killed when the buffers fill`;
@@ -66,7 +69,10 @@ export function findMemoryShortage(previous: Sized, declared: Sized): string | u
     // Docker lowers the limit on all nodes at once, before any server restarts.
     const untilRestart = before && memory < before.memory && checkBufferMemory(memory, before.buffers);
     if (untilRestart) {
-      return `${name}: until it restarts, ${untilRestart}. What to do: lower \`shared_buffers\` first, run \`up\`, and then lower \`resources.memory\`.`;
+      const lowest = Math.min(leastMemoryFor(bufferBytes(before.buffers)), before.memory);
+      const [step, goal] = [lowest, memory].map((each) => formatNumber(each, "B"));
+      return `${name}: until it restarts, ${untilRestart}.
+What to do: set \`resources.memory\` to ${step} and run \`up\`, which shrinks the buffers. Then set it to ${goal}.`;
     }
   }
   return undefined;

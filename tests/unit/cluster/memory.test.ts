@@ -31,8 +31,8 @@ test("an edit is refused if a node's buffers would outgrow its memory", () => {
 });
 
 test("memory can be lowered only after the buffers", () => {
-  const [large, between, small] = [sized("8GB", "2GB"), sized("8GB", "256MB"), sized("1GB", "256MB")];
-  expect(findMemoryShortage(large, small)).toContain("lower `shared_buffers` first");
+  const [large, between, small] = [sized("8GB", "2GB"), sized("2731MB", "256MB"), sized("1GB", "256MB")];
+  expect(findMemoryShortage(large, small)).toContain("set `resources.memory` to 2731MB and run `up`");
   expect(findMemoryShortage(large, between)).toBeUndefined();
   expect(findMemoryShortage(between, small)).toBeUndefined();
 });
