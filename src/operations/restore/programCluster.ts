@@ -16,6 +16,7 @@ import { writeClusterRecord } from "../../runtime/clusterRecord.ts";
 import { say } from "../../util/progress.ts";
 import { UserError } from "../../util/userError.ts";
 import type { RestoreContext } from "./restoreJob.ts";
+import { refuseUnreachableHosts } from "./unreachableHosts.ts";
 
 // The first and the last step of a restore for a cluster that a user's own program declares. Neither runs that program, which
 // may have pending changes to other resources.
@@ -24,6 +25,7 @@ import type { RestoreContext } from "./restoreJob.ts";
 export async function prepareProgramCluster(stack: string): Promise<RestoreContext> {
   const source = await loadProgramSpec(stack);
   if (!source.backups) throw new UserError(`Cluster ${stack} has no backups: its \`backups\` are turned off.`);
+  await refuseUnreachableHosts(source);
   await refuseOtherProject(stack, { hosts: source.hosts });
   const plan = planCluster(source);
   const backup = containerOf(plan, "backup");

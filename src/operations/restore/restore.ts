@@ -41,6 +41,7 @@ import {
   transferData,
 } from "./restoreJob.ts";
 import { chooseSeedNodes, discardRestored, type Primaries, readPrimaries, swapData } from "./swapData.ts";
+import { refuseUnreachableHosts } from "./unreachableHosts.ts";
 
 interface RestoreOptions {
   /** The stack whose backups are restored. Its cluster need not exist any more. */
@@ -162,6 +163,7 @@ async function prepareStack(options: RestoreOptions, goal: string): Promise<Rest
   const text = await stackFileToRestore(current, options);
   const source = specFromText(stack, text);
   if (!source.backups) throw new UserError(`Stack ${stack} has no backups: its \`backups\` are turned off.`);
+  await refuseUnreachableHosts(source);
   say(`${as ?? stack}: restoring ${goal}`);
   if (!isMultiHost(source)) await prepare({ docker: "install", baseImage: true });
   await refuseOtherProject(stack, { hosts: source.hosts });
