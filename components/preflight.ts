@@ -1,32 +1,27 @@
 import * as pulumi from "@pulumi/pulumi";
-import { imageOf } from "../src/docker/buildImage.ts";
+import type { Deployment } from "../src/cluster/guard.ts";
 import { anyHostHasNodeContainers, findReachableEngines } from "../src/docker/clusterContainers.ts";
-import { findDockerHost } from "../src/docker/dockerHost.ts";
 import { restoreImageTags } from "../src/docker/images.ts";
 import { refuseUnavailableNetwork } from "../src/docker/network.ts";
 import { checkHosts } from "../src/docker/supportedEngine.ts";
-import { refuseHiddenClientAddresses } from "../src/features/allowList/preflight.ts";
-import { refusePendingRestore } from "../src/features/backups/preflight.ts";
 import { isMultiHost } from "../src/model/addresses.ts";
 import type { Declared } from "../src/model/change.ts";
+import {
+  checkEdit,
+  checkTarget,
+  describeDrift,
+  errorFor,
+  findRisks,
+  readAhead,
+} from "../src/operations/up/preflight.ts";
+import { lostVolumes } from "../src/operations/up/targetGuards.ts";
 import { forecastUpgrade } from "../src/operations/upgrade/previewUpgrade.ts";
 import { renderChanges } from "../src/plan/changes/review.ts";
-import { refuseOtherProject } from "../src/pulumi/ownership.ts";
-import { allowDataLoss, imageBuildOnly, isDataLossAllowed, preflightDrift } from "../src/pulumi/programVariables.ts";
+import { imageBuildOnly, isDataLossAllowed, preflightDrift } from "../src/pulumi/programVariables.ts";
 import { exportStackState, removeUntrackedObjects } from "../src/pulumi/recover.ts";
-import { describeRenamedCluster, refuseRenamedStack } from "../src/pulumi/renamedStack.ts";
-import { refuseOtherEngine } from "../src/pulumi/sameEngine.ts";
-import { changesHostsKey, type StackState } from "../src/pulumi/state.ts";
-import { describeDrift, findRisks, preflight } from "../src/reconcile/preflight.ts";
 import { saveProgramArguments } from "../src/reconcile/programSpec.ts";
-import { findPortConflict, restartContainersOrFail } from "../src/reconcile/restartContainers.ts";
-import {
-  findForeignContainers,
-  refuseStaleState,
-  refuseUnknownCluster,
-  withForeign,
-} from "../src/reconcile/stateMismatch.ts";
-import { commandLine } from "../src/util/commandLine.ts";
+import { restartContainersOrFail } from "../src/reconcile/restartContainers.ts";
+import { findForeignContainers, withForeign } from "../src/reconcile/stateMismatch.ts";
 import { UserError } from "../src/util/userError.ts";
 import type { Identity } from "./declaration.ts";
 import { abort, isInline } from "./runtime.ts";
@@ -41,11 +36,12 @@ interface PreflightOutcome {
  * restarts stopped containers. The hooks repair the remaining drift. The checks are skipped if a command has already run them.
  */
 export async function runPreflight(declared: Declared, identity: Identity): Promise<PreflightOutcome> {
-  for (const warning of await checkHosts(declared.spec.hosts).catch(abort)) await pulumi.log.warn(warning);
-  await refuseHiddenClientAddresses(declared.spec).catch(abort);
   const driftSummary = process.env[preflightDrift];
-  if (driftSummary === imageBuildOnly) return { driftSummary: "" };
   try {
+    if (driftSummary === imageBuildOnly) {
+      await checkHosts(declared.spec.hosts);
+      return { driftSummary: "" };
+    }
     if (driftSummary === undefined) return await checkCluster(declared, identity);
     if (!pulumi.runtime.isDryRun()) await prepareDocker(declared);
     return { driftSummary };
@@ -55,48 +51,42 @@ export async function runPreflight(declared: Declared, identity: Identity): Prom
   }
 }
 
-async function checkCluster(declared: Declared, identity: Identity): Promise<PreflightOutcome> {
-  const { plan, spec } = declared;
+async function checkCluster(declared: Declared, { prefix, inProgram }: Identity): Promise<PreflightOutcome> {
+  const { plan } = declared;
   const isPreview = pulumi.runtime.isDryRun();
-  await refusePendingRestore(plan.stack);
-  const [state, result] = await Promise.all([
-    exportStackState(qualifiedStackName()),
-    preflight(declared, imageOf(spec).name, { isPreview, ...(isPreview && { forecastUpgrade }) }),
-  ]);
-  const { refusal, losses, changes, driftSummary } = result;
-  await refuseOtherProject(plan.stack, { hosts: plan.hosts, resources: state?.resources });
-  if (state && !isPreview && changesHostsKey(state.resources, spec, identity.prefix)) {
-    const remedy = identity.inProgram
-      ? "Destroy the cluster first. That keeps its data volumes, but not its passwords and its CA."
-      : `Use: ${commandLine("up")} --stack ${plan.stack}`;
-    throw new UserError(`Adding or removing \`hosts\` takes two runs of Pulumi. Nothing was changed. ${remedy}`);
-  }
-  if (state) await refuseWrongState(state, declared, identity);
-  // A refused edit is not saved. A refusal without `changes` is about lost data, and `restore` needs the arguments then.
-  if (identity.inProgram && !isPreview && !(refusal && changes)) saveProgramArguments(identity.inProgram.args);
-  if (refusal) throw new UserError(`${plan.stack}: ${refusal}\nNothing was changed.`);
-  if (losses.length > 0 && !isDataLossAllowed()) {
-    const text = renderChanges({ list: losses });
-    throw new UserError(`${plan.stack}: ${text}Nothing was changed. To accept this data loss: ${overrideCommand}`);
-  }
-  // Nodes without a cluster record come from a much earlier release. The `up` command takes those over.
-  const isCurrentFormat = changes !== undefined || !(await anyHostHasNodeContainers(plan));
+  const deployment: Deployment = {
+    ...declared,
+    state: readAhead(exportStackState(qualifiedStackName(), isInline())),
+    isPreview,
+    allowsDataLoss: isDataLossAllowed(),
+    pulumi: { stack: pulumi.getStack(), prefix, inProgram },
+    ...(isPreview && { forecastUpgrade }),
+  };
+  // In parallel, because exporting the state takes Pulumi's CLI most of a second.
+  const [target, result] = await Promise.all([checkTarget(deployment), checkEdit(deployment)]);
+  const objection = target.objection ?? result.objection;
+  // A refused edit is not saved. After the loss of the data, `restore` needs the arguments.
+  const savesArguments = objection === undefined || objection.subject === lostVolumes.subject;
+  if (inProgram && !isPreview && savesArguments) saveProgramArguments(inProgram.args);
+  // A program may have several clusters.
+  if (objection) throw errorFor({ text: inProgram ? `${plan.stack}: ${objection.text}` : objection.text });
+  for (const warning of [...target.warnings, ...result.warnings]) await pulumi.log.warn(warning);
+  const { changes, driftSummary } = result;
+  const state = await deployment.state;
   if (isPreview) {
-    const conflict = isCurrentFormat && (await findPortConflict(plan));
-    if (conflict) throw new UserError(conflict);
     const risks = changes ? await findRisks(plan, changes) : [];
-    const all = changes && state ? withForeign(changes, plan, await findForeignContainers(plan, state)) : changes;
+    const all = changes && withForeign(changes, plan, await findForeignContainers(plan, state));
     const sections = [...describeDrift(result), all ? renderChanges(all) : "", ...risks];
     const text = sections.filter(Boolean).join("\n").trimEnd();
     if (text) await pulumi.log.info(`${plan.stack}:\n${text}`);
     return { driftSummary, ...(text && { previewLines: text.split("\n") }) };
   }
-  if (state) await removeUntrackedObjects(plan.stack, await findReachableEngines(plan), state);
+  await removeUntrackedObjects(plan.stack, await findReachableEngines(plan), state);
+  // Nodes without a record of their declaration come from a much earlier release. The `up` command takes those over.
+  const isCurrentFormat = changes !== undefined || !(await anyHostHasNodeContainers(plan));
   if (isCurrentFormat) await prepareDocker(declared);
   return { driftSummary };
 }
-
-const overrideCommand = `${allowDataLoss}=1 pulumi up`;
 
 /**
  * Qualifies the stack's name, since another organization may have the same one. A self-managed backend reports "organization"
@@ -105,20 +95,6 @@ const overrideCommand = `${allowDataLoss}=1 pulumi up`;
 function qualifiedStackName(): string {
   const [organization, stack] = [pulumi.getOrganization(), pulumi.getStack()];
   return organization === "organization" && !isInline() ? stack : `${organization}/${pulumi.getProject()}/${stack}`;
-}
-
-/** Throws a UserError if Pulumi's state does not belong to the running cluster, or is out of date. */
-async function refuseWrongState(state: StackState, declared: Declared, { prefix, inProgram }: Identity): Promise<void> {
-  const { plan, spec } = declared;
-  refuseRenamedStack(plan, state.resources, { own: pulumi.getStack(), prefix });
-  // On another Engine, a refresh would record every resource as deleted.
-  const dockerHost = findDockerHost(process.env);
-  if (!isMultiHost(spec)) await refuseOtherEngine({ dockerHost }, plan.stack, state.resources, `${prefix}engine`);
-  await refuseUnknownCluster(plan, state, inProgram !== undefined);
-  if (isDataLossAllowed()) return;
-  await refuseStaleState(state, declared, { prefix, overrideCommand });
-  const why = inProgram && describeRenamedCluster(inProgram, state.resources);
-  if (why) throw new UserError(`${why}\nTo start with an empty database anyway: ${overrideCommand}`);
 }
 
 async function prepareDocker({ plan, spec }: Declared): Promise<void> {

@@ -34,7 +34,7 @@ export async function awaitJoined(): Promise<void> {
   );
   if (!remainingInfo.some((info) => info?.State.Running)) return;
   let state = "";
-  await until(
+  const outcome = await until(
     async () => {
       const response = await requestPatroni(container, "GET", "/patroni");
       const status = response && JSON.parse(response.body);
@@ -46,10 +46,10 @@ export async function awaitJoined(): Promise<void> {
       const isStable = current === state;
       if (!isStable) say(`${node}: ${current}`);
       state = current;
-      if (status?.role === "uninitialized" && status.cluster_unlocked) return true;
+      if (status?.role === "uninitialized" && status.cluster_unlocked) return "empty";
       const joined =
         status?.state === "running" && (status.role === "primary" || status.replication_state === "streaming");
-      return (joined && isStable) || undefined;
+      return joined && isStable ? "joined" : undefined;
     },
     {
       timeout: joinTimeoutMs,
@@ -61,12 +61,20 @@ export async function awaitJoined(): Promise<void> {
         ),
     },
   );
-  await awaitSlotSync(container, node, remaining);
+  if (outcome === "joined") await awaitSlotSync(container, node, remaining);
 }
 
 /** If the primary is still to be replaced, this node may be promoted, and then needs copies of the failover slots. */
 async function awaitSlotSync(container: Container, node: string, remaining: readonly string[]): Promise<void> {
-  const primary = (await membersSeenBy(container)).find(isRunningPrimary)?.name;
+  const readMembers = async () => {
+    const members = await membersSeenBy(container);
+    return members.length > 0 ? members : undefined; // an answer lists at least this node
+  };
+  const onTimeout = () =>
+    new UserError(`The rolling update stopped after ${node}, whose Patroni does not say which node is the primary.
+Run \`up\` again when \`status\` shows that etcd is healthy.`);
+  const members = await until(readMembers, { timeout: 60_000, interval: 250, onTimeout });
+  const primary = members.find(isRunningPrimary)?.name;
   if (primary === undefined || primary === node || !remaining.some((name) => name.endsWith(`-${primary}`))) return;
   const missing = await awaitSlotsOnStandby(container, (line) => say(`${node}: ${line}`));
   if (missing === "" || isDataLossAllowed()) return;

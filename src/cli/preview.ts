@@ -1,9 +1,10 @@
-import { isFormat0 } from "../compat/format0.ts";
+import type { Deployment } from "../cluster/guard.ts";
 import { previewTakeOver } from "../compat/takeOver.ts";
-import { imageOf } from "../docker/buildImage.ts";
 import { describePackageUpdates } from "../health/checks/packages.ts";
 import { withAddedChanges } from "../model/change.ts";
 import type { ClusterPlan } from "../model/clusterPlan.ts";
+import { checkEdit, checkTarget, describeDrift, errorFor, findRisks } from "../operations/up/preflight.ts";
+import { lostVolumes } from "../operations/up/targetGuards.ts";
 import { forecastUpgrade } from "../operations/upgrade/previewUpgrade.ts";
 import { withReplacedContainers } from "../plan/changes/codeChanges.ts";
 import { compareDeclarations } from "../plan/changes/compare.ts";
@@ -21,16 +22,12 @@ import { loadSpecFromFile } from "../plan/stackFile/fromFile.ts";
 import { Connections } from "../postgres/connections.ts";
 import { changedPropertiesOf, type PreviewStep, readPreviewSteps, replacedContainers } from "../pulumi/previewSteps.ts";
 import { preflightDrift } from "../pulumi/programVariables.ts";
-import { refuseRenamedStack } from "../pulumi/renamedStack.ts";
 import { runPulumi } from "../pulumi/runPulumi.ts";
 import { readStackState, resourceNameOf } from "../pulumi/state.ts";
 import { excludeHostArgs, findUnreachableProviders } from "../pulumi/unreachableHosts.ts";
 import { readLastApplied } from "../reconcile/appliedCluster.ts";
 import { describePrimaries } from "../reconcile/currentState.ts";
-import { describeDrift, findRisks, preflight } from "../reconcile/preflight.ts";
-import { checkLostVolumes } from "../reconcile/refusals.ts";
-import { findPortConflict } from "../reconcile/restartContainers.ts";
-import { findForeignContainers, refuseStaleState, withForeign } from "../reconcile/stateMismatch.ts";
+import { findForeignContainers, withForeign } from "../reconcile/stateMismatch.ts";
 import { prepare } from "../toolchain/prepare.ts";
 import { commandLine } from "../util/commandLine.ts";
 import { projectDir } from "../util/project.ts";
@@ -69,22 +66,27 @@ async function previewChanges({ stack, format, diff, rest }: PreviewOptions): Pr
   const declared = { spec, plan };
   const state = await readStackState(prepared, stack);
   const { resources } = state;
-  refuseRenamedStack(plan, resources);
-  await refuseStaleState(state, declared);
-  const applied = readLastApplied(resources);
-  const refusal = await checkLostVolumes(applied?.plan, plan);
-  if (refusal) {
+  const deployment: Deployment = {
+    ...declared,
+    state: Promise.resolve(state),
+    isPreview: true,
+    allowsDataLoss: false,
+    showsLosses: true,
+    forecastUpgrade,
+  };
+  const target = await checkTarget(deployment);
+  if (target.objection) {
+    const { result, subject, text: refusal } = target.objection;
+    if (result !== "refuse" || subject !== lostVolumes.subject) throw errorFor(target.objection);
     const changes = compareDeclarations(undefined, undefined);
     return print(
       [{ stack, nodes: spec.nodes.length, changes, texts: [], note: "its data volumes are gone", refusal }],
       format,
     );
   }
-  const checked = await preflight(declared, imageOf(spec).name, {
-    recorded: applied,
-    isPreview: true,
-    forecastUpgrade,
-  });
+  const applied = readLastApplied(resources);
+  const checked = await checkEdit(deployment);
+  const warnings = [...target.warnings, ...checked.warnings].flatMap((each) => each.split("\n"));
   const options = [...excludeHostArgs(await findUnreachableProviders(resources)), ...rest];
   const steps = await readPreviewSteps(prepared, stack, options, { [preflightDrift]: checked.driftSummary });
   const edited = steps.filter(({ op }) => !["same", "read", "refresh"].includes(op));
@@ -105,16 +107,18 @@ async function previewChanges({ stack, format, diff, rest }: PreviewOptions): Pr
     changes.list.length === 0 && drift.join("; "),
     changes.list.length + edited.length === 0 && `nothing changes: ${count} resources stay as they are`,
   ];
-  const note = notes.find((each) => each);
+  // The impact is not known then, so the headline must not say that nothing changes.
+  const note = checked.objection?.result === "unknown" ? undefined : notes.find((each) => each);
   const lines = isNew ? [`+ ${edited.length} resources: a new cluster`] : edited.flatMap(describeStep);
   const review: Review = {
     stack,
     nodes: spec.nodes.length,
     changes,
-    texts: [...(lines.length > 0 ? [{ name: "resources", lines }] : []), ...now],
+    texts: [{ name: "warnings", lines: warnings }, { name: "resources", lines }, ...now].filter(
+      (each) => each.lines.length > 0,
+    ),
     ...(note && { note }),
-    // In format 0, the old containers hold the ports until the takeover.
-    refusal: checked.refusal ?? (isFormat0(resources) ? undefined : await findPortConflict(plan)),
+    refusal: checked.objection?.text,
   };
   return print([review], format);
 }

@@ -2,13 +2,12 @@ import { Container } from "../docker/container.ts";
 import { engineAt } from "../docker/engine.ts";
 import type { Change } from "../model/change.ts";
 import type { ClusterPlan } from "../model/clusterPlan.ts";
-import { withConnection } from "../postgres/connections.ts";
 import { findBackend, stackStateFile } from "../pulumi/backend.ts";
 import type { Prepared } from "../pulumi/prepared.ts";
 import type { ProgramVariables } from "../pulumi/programVariables.ts";
 import { capturePulumi, runPulumi } from "../pulumi/runPulumi.ts";
 import { readStateFile } from "../pulumi/state.ts";
-import { findLossesOnNode } from "../reconcile/losses.ts";
+import { findLossesOnNode, mayBePrimary } from "../reconcile/losses.ts";
 import { callerPulumiHome } from "../toolchain/pulumi.ts";
 import { createProgress } from "../util/progress.ts";
 import { projectDir } from "../util/project.ts";
@@ -55,9 +54,10 @@ export const takeOverNote = (stack: string): string =>
   `${stack}: created by an earlier version. \`up\` takes it over with all data, with about 30 s of downtime.\n`;
 
 /** What a takeover loses: the primary restarts as a standby would, which empties unlogged tables. Slots are kept. */
-export async function takeOverLosses(plan: ClusterPlan): Promise<readonly Change[]> {
+export async function takeOverLosses(plan: ClusterPlan, allowsDataLoss: boolean): Promise<readonly Change[]> {
   const primaries = (await inspectOldNodes(plan)).filter(({ isPrimary }) => isPrimary);
-  return (await Promise.all(primaries.map(({ name, container }) => findLossesOnNode(name, container, false)))).flat();
+  const options = { includeSlots: false, allowsDataLoss };
+  return (await Promise.all(primaries.map(({ name, container }) => findLossesOnNode(name, container, options)))).flat();
 }
 
 /** Stops and removes the old containers. The primary stops first: it waits until its standbys have all of its WAL. */
@@ -78,10 +78,7 @@ async function inspectOldNodes({ nodes }: ClusterPlan) {
       const container = new Container(containerName);
       const state = (await container.inspect())?.State;
       const [running, paused] = [state?.Running, state?.Paused];
-      const query = "select pg_is_in_recovery() as standby";
-      const result =
-        running && !paused && (await withConnection(container, (client) => client.query(query)).catch(() => undefined));
-      const isPrimary = result && !result.rows[0].standby;
+      const isPrimary = running && !paused && (await mayBePrimary(container));
       return { name, container, exists: state !== undefined, running, paused, isPrimary };
     }),
   );

@@ -67,7 +67,7 @@ export function mergeAcrossNodes(names: readonly string[], changesOf: (name: str
 /** Describes a changed value as `["port = 5442 (was 5440)"]`. Empty if the values are equal. */
 export function difference(name: string, before: unknown, after: unknown): string[] {
   if (isDeepStrictEqual(before, after)) return [];
-  const format = (value: unknown) => value ?? "none";
+  const format = (value: unknown) => String(value ?? "") || "none";
   return [`${name} = ${format(after)} (was ${format(before)})`];
 }
 
@@ -95,6 +95,11 @@ export interface BeforeAndAfter {
   readonly before?: string;
   readonly after?: string;
 }
+
+const restartingCosts: readonly Cost[] = ["network", "replace", "restartTwice", "primaryFirst", "restart"];
+
+export const restartsNode = ({ list }: Changes, node: string): boolean =>
+  list.some(({ cost, nodes }) => restartingCosts.includes(cost) && (nodes.length === 0 || nodes.includes(node)));
 
 export function sortByCost(list: readonly Change[]): readonly Change[] {
   const order = Object.keys(costs);

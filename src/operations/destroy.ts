@@ -2,7 +2,12 @@ import type Docker from "dockerode";
 import { forgetData } from "../cluster/dataRecord.ts";
 import { deleteDataVolume } from "../cluster/nodes/dataFolder.ts";
 import { dataVolumes } from "../cluster/nodes/volumes.ts";
-import { findReachableEngines, findUnreachableHosts, listForeignContainers } from "../docker/clusterContainers.ts";
+import {
+  anyHostHasNodeContainers,
+  findReachableEngines,
+  findUnreachableHosts,
+  listForeignContainers,
+} from "../docker/clusterContainers.ts";
 import { isMultiHost } from "../model/addresses.ts";
 import { type ClusterPlan, clientScope, containersWithRole } from "../model/clusterPlan.ts";
 import { stackConfigPath } from "../model/clusterSpec.ts";
@@ -20,7 +25,7 @@ import { diagnoseSecretsFailure, dropLostSecrets, ensureStack } from "../pulumi/
 import { findStackState, readStackState } from "../pulumi/state.ts";
 import { prepare } from "../toolchain/prepare.ts";
 import { commandLine } from "../util/commandLine.ts";
-import { createProgress } from "../util/progress.ts";
+import { createProgress, say } from "../util/progress.ts";
 import { confirm, isInteractive } from "../util/prompt.ts";
 import { UserError } from "../util/userError.ts";
 import { listRelayedDatabases } from "./import/relay.ts";
@@ -102,8 +107,14 @@ async function refuseRunningImport(plan: ClusterPlan): Promise<void> {
   await using connections = new Connections();
   // A relay shows the import even while the nodes are down, but a cluster on several hosts has none.
   const databases = isMultiHost(plan)
-    ? ((await new Patroni(plan, clientScope(plan)).queryPrimary(connections, listSubscribedDatabases)) ?? [])
+    ? await new Patroni(plan, clientScope(plan)).queryPrimary(connections, listSubscribedDatabases)
     : await listRelayedDatabases(stack);
+  if (databases === undefined) {
+    // Not a refusal: a cluster that is beyond repair must remain removable, and replicates from no source as it is.
+    if (!(await anyHostHasNodeContainers(plan))) return;
+    return say(`${stack} has no primary, so it is not known whether an \`import --follow\` is unfinished.
+If one is, drop its replication slot on the source, which otherwise retains WAL until its disk is full.`);
+  }
   if (databases.length === 0) return;
   const commands = databases.map((name) => `  ${commandLine("import")} --stack ${stack} --into ${name} --abandon`);
   throw new UserError(
@@ -144,8 +155,10 @@ async function destroyResources(
     return 0;
   }
   await ensureStack(prepared, stack, createProgress());
+  const { resources } = await readStackState(prepared, stack);
+  await refuseOtherProject(stack, { resources }); // the first reading may have failed
   // `--forget` skips this check, because it is the workaround for an Engine that is gone.
-  await refuseOtherEngine(prepared, stack, (await readStackState(prepared, stack)).resources);
+  await refuseOtherEngine(prepared, stack, resources);
   await refuseAttachedContainers(stack, engines);
   await refuseRunningImport(plan);
   const recoveryArgs = await recoverInterrupted(prepared, stack, engines);

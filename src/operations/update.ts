@@ -35,7 +35,7 @@ export async function update({ pool, ...consent }: Consent & { readonly pool?: b
   const plan = planCluster(await loadSpecFromFile(prepared.project, stack));
   const hasPool = plan.containers.some(({ staysConnected }) => staysConnected);
   if (pool && !hasPool) throw new UserError(`${stack} has no pool. Nothing was changed.`);
-  const losses = await findLossesOnPrimaries(plan);
+  const losses = await findLossesOnPrimaries(plan, { allowsDataLoss: consent.allowDataLoss === true });
   if (!(await confirmLosses(consent, "update", losses))) return 1;
   await ensureBaseImage(createProgress(), undefined, true);
   const file = join(prepared.project, stackConfigPath(stack));

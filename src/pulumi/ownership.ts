@@ -5,7 +5,7 @@ import { engineAt } from "../docker/engine.ts";
 import { type HostSpec, stackConfigPath } from "../model/clusterSpec.ts";
 import { labels } from "../model/labels.ts";
 import { ifFileExists, projectDir } from "../util/project.ts";
-import { UserError } from "../util/userError.ts";
+import { Unreadable, UserError } from "../util/userError.ts";
 import type { RecordedResource } from "./state.ts";
 
 /**
@@ -32,22 +32,44 @@ type Owners = readonly (string | undefined)[];
 /**
  * Reads the owners from the stack's volumes, which outlive its containers and `destroy`. The first host to report
  * volumes decides, so a host that is down causes no delay. An unreachable Engine counts as having none: no command can
- * change it.
+ * change it. Throws Unreadable if an Engine responds, but shows no owner because of an error.
  */
 export function readVolumeOwners(stack: string, hosts: readonly Pick<HostSpec, "docker">[]): Promise<Owners> {
-  const filters = { label: [`${labels.stack}=${stack}`] };
   const decided = new AbortController();
   const perHost = hosts.map(async ({ docker }) => {
-    const { Volumes } = await engineAt(docker, { timeout: 8_000 }).listVolumes({
-      filters,
-      abortSignal: decided.signal,
-    });
-    if (!Volumes?.length) throw new Error("no volumes");
-    return Volumes.map(({ Labels }) => Labels[labels.project]);
+    const owners = await readOwnersOnHost(stack, docker, decided.signal);
+    if (owners.length === 0) throw new Error("no volumes");
+    return owners;
   });
   return Promise.any(perHost)
-    .catch(() => [])
+    .catch(({ errors }: AggregateError) => {
+      const unreadable = errors.find((error) => error instanceof Unreadable);
+      if (unreadable) throw unreadable;
+      return [];
+    })
     .finally(() => decided.abort());
+}
+
+async function readOwnersOnHost(stack: string, docker: string | undefined, abortSignal: AbortSignal): Promise<Owners> {
+  const engine = engineAt(docker, { timeout: 8_000 });
+  const filters = { label: [`${labels.stack}=${stack}`] };
+  try {
+    const { Volumes } = await engine.listVolumes({ filters, abortSignal });
+    // Docker returns null for no volumes, despite the type.
+    return (Volumes ?? []).map(({ Labels }) => Labels[labels.project]);
+  } catch (error) {
+    abortSignal.throwIfAborted();
+    // A broken volume driver must not block `status` or `failover`, and the containers have the same label.
+    const [listed] = await Promise.allSettled([engine.listContainers({ all: true, filters, abortSignal })]);
+    if (listed.status === "fulfilled" && listed.value.length > 0)
+      return listed.value.map(({ Labels }) => Labels[labels.project]);
+    const responds = listed.status === "fulfilled" || (error as { statusCode?: number }).statusCode !== undefined;
+    if (!responds) return [];
+    throw new Unreadable(
+      `Docker does not list its volumes, which show the project that owns ${stack}: ${(error as Error).message}`,
+      `repair Docker${docker ? ` at ${docker}` : ""}, until \`docker volume ls\` works`,
+    );
+  }
 }
 
 function ownersInState(stack: string, resources: readonly RecordedResource[]): Owners {

@@ -3,7 +3,7 @@ import { stackConfigPath } from "../model/clusterSpec.ts";
 import { labels } from "../model/labels.ts";
 import { createProgress, say } from "../util/progress.ts";
 import { runCommand } from "../util/subprocess.ts";
-import { UserError } from "../util/userError.ts";
+import { Unreadable, UserError } from "../util/userError.ts";
 import { stackStateFile } from "./backend.ts";
 import { releaseStaleLocks } from "./locks.ts";
 import type { Prepared } from "./prepared.ts";
@@ -44,10 +44,20 @@ export async function recoverInterrupted(
   return pending.length + keep.length > 0 ? ["--refresh"] : [];
 }
 
-/** For use inside the Pulumi program: the stack's state before this run. Undefined if `pulumi stack export` fails there. */
-export async function exportStackState(stack: string): Promise<StackState | undefined> {
-  const text = await runCommand("pulumi", ["stack", "export", "--stack", stack]).catch(() => undefined);
-  return text === undefined ? undefined : parseStackState(text);
+/** For use inside the Pulumi program: the stack's state before this run. Throws Unreadable. */
+export async function exportStackState(stack: string, isInline: boolean): Promise<StackState> {
+  const args = ["stack", "export", "--non-interactive", "--stack", stack];
+  try {
+    return parseStackState(await runCommand("pulumi", args));
+  } catch (error) {
+    const remedy = isInline
+      ? "set PULUMI_BACKEND_URL and the backend's credentials in your own process, and not only in `envVars`"
+      : "check the backend and its credentials";
+    throw new Unreadable(
+      `Pulumi's state cannot be read: ${(error as Error).message}`,
+      `${remedy}. With \`pulumi\` in PATH, this must work in ${process.cwd()}: pulumi ${args.join(" ")}`,
+    );
+  }
 }
 
 /** How long PostgreSQL may take to shut down. */

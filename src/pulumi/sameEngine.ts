@@ -24,17 +24,17 @@ export const recordedEngine = (resources: readonly RecordedResource[], name = "e
 
 /**
  * Throws EngineUnreachable if the state's `resources` are on another Engine than the current one, where they would
- * appear to be deleted. Passes if no Engine responds, since nothing can be mistaken for deleted then.
+ * appear to be deleted. Also throws if the Engine does not respond, unless the caller does not need it (`mayBeDown`).
  */
 export async function refuseOtherEngine(
   { dockerHost }: Pick<Prepared, "dockerHost">,
   stack: string,
   resources: readonly RecordedResource[],
-  name?: string,
+  { name = "engine", mayBeDown = false } = {},
 ): Promise<void> {
   const recorded = recordedEngine(resources, name);
   if (recorded === undefined) return;
-  const current = await readEngineIdentity().catch(() => recorded);
+  const current = await readEngineIdentity().catch((error) => (mayBeDown ? recorded : Promise.reject(error)));
   if (recorded === current || (await engineHasAnyResource(resources))) return;
   throw new EngineUnreachable(describeOtherEngine(stack, recorded, current, dockerHost));
 }

@@ -4,13 +4,12 @@ import { nameOnHost } from "../model/addresses.ts";
 import type { ClusterPlan } from "../model/clusterPlan.ts";
 import { shellQuote } from "../util/commandLine.ts";
 import { createProgress } from "../util/progress.ts";
-import { Refusal } from "../util/userError.ts";
 import type { Prepared } from "./prepared.ts";
 import { capturePulumi } from "./runPulumi.ts";
 import { type RecordedResource, resourceNameOf } from "./state.ts";
 
 /** An unreachable Docker host in Pulumi's state: its provider (`urn`) and the resources on it (`urns`). */
-interface UnreachableHost {
+export interface UnreachableHost {
   /** The provider's name: `host-b`. */
   readonly provider: string;
   readonly urn: string;
@@ -30,14 +29,16 @@ export async function findUnreachableProviders(
   return (await Promise.all(perProvider)).flat();
 }
 
-/** Throws a UserError if a host that has no resources yet is unreachable: Pulumi can only skip resources that exist. */
-export async function refuseUnreachableNewHosts(
+/** Returns a refusal if a host that has no resources yet is unreachable: Pulumi can only skip resources that exist. */
+export async function describeUnreachableNewHosts(
   { hosts }: ClusterPlan,
   resources: readonly RecordedResource[],
-): Promise<void> {
+  prefix = "",
+): Promise<string | undefined> {
   const perHost = hosts.map(async (host) => {
     const { name, docker } = host;
-    if (!docker || resources.some(({ provider }) => provider?.includes(`::${nameOnHost("host", host)}::`))) return [];
+    if (!docker || resources.some(({ provider }) => provider?.includes(`::${prefix}${nameOnHost("host", host)}::`)))
+      return [];
     const error = await findPingError(engineAt(docker));
     if (error === undefined) return [];
     const check = docker.startsWith("ssh://")
@@ -46,7 +47,7 @@ export async function refuseUnreachableNewHosts(
     return `Cannot reach the Docker Engine of the new host ${name}: ${error}\n  ${check}`;
   });
   const problems = (await Promise.all(perHost)).flat();
-  if (problems.length > 0) throw new Refusal(problems.join("\n"));
+  return problems.length > 0 ? problems.join("\n") : undefined;
 }
 
 /** Arguments that make Pulumi skip the resources on these hosts, where it would fail. */

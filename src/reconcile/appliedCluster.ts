@@ -30,13 +30,13 @@ export interface AppliedCluster {
   readonly connectionStrings: Readonly<Record<string, string>>;
 }
 
-/** The post-deploy hook of a stack file's cluster, as of its last successful run; undefined if there was none. */
-export const findPostDeployHook = (resources: readonly RecordedResource[]) =>
-  resources.find(({ urn }) => urn.endsWith("::convergence"));
+/** The post-deploy hook as of its last successful run, if any. `prefix`: of the names of a program's resources. */
+export const findPostDeployHook = (resources: readonly RecordedResource[], prefix = "") =>
+  resources.find(({ urn }) => urn.endsWith(`::${prefix}convergence`));
 
 /** The last applied spec and plan, without secrets; undefined before the first successful `up`. */
-export function readLastApplied(resources: readonly RecordedResource[]): Declared | undefined {
-  const environment = findPostDeployHook(resources)?.inputs?.environment;
+export function readLastApplied(resources: readonly RecordedResource[], prefix = ""): Declared | undefined {
+  const environment = findPostDeployHook(resources, prefix)?.inputs?.environment;
   const spec = environment && specFromEnvironment(environment);
   return spec && { spec, plan: planCluster(spec) };
 }
@@ -56,7 +56,9 @@ export async function appliedCluster(prepared: Prepared, stack: string): Promise
     const command = listStacks(prepared.project).includes(stack)
       ? `${commandLine("up")} --stack ${stack}`
       : "pulumi up";
-    throw new UserError(`No \`up\` of stack ${stack} has completed yet: run \`${command}\`.`);
+    throw new UserError(`No \`up\` of stack ${stack} has completed with this Pulumi state, so it has no passwords.
+For a new cluster, run \`${command}\`.
+For one that was created elsewhere, use its state (PULUMI_BACKEND_URL) and passphrase. Its clients are not affected.`);
   }
   const spec = specFromEnvironment(environment);
   const plan = planCluster(spec);

@@ -13,6 +13,7 @@ import { keepSettings } from "../plan/settings.ts";
 import type { Connections } from "../postgres/connections.ts";
 import { readSettings, writeSettings } from "../postgres/dynamicConfiguration.ts";
 import type { Patroni } from "../postgres/patroni.ts";
+import { requirePrimary } from "../postgres/readings.ts";
 import { say } from "../util/progress.ts";
 import { until } from "../util/until.ts";
 import { UserError } from "../util/userError.ts";
@@ -57,6 +58,8 @@ export async function applySettings(
   }
 }
 
+const noPrimaryRemedy = "run `up` again; new settings are only written after they were checked on the primary";
+
 /**
  * The steps towards the declared parameters, each as its overrides of them. The last step has none, and is usually the only one.
  * Throws a UserError if a node's resources do not suffice for the intermediate limits.
@@ -69,11 +72,12 @@ async function planLimitSteps(
   trial: ValidationTarget,
 ): Promise<readonly Readonly<Record<string, string>>[]> {
   if (patroni.scope.nodes.length === 1) return [{}];
-  const running = await patroni.queryPrimary(connections, (client) => readSettingValues(client, standbyLimits));
+  const primary = await requirePrimary(patroni, connections, noPrimaryRemedy);
+  const running = await connections.use(primary, (client) => readSettingValues(client, standbyLimits));
   const limits = (values: ReadonlyMap<string, string>) =>
     Object.fromEntries(standbyLimits.map((name) => [name, Number(values.get(name))]));
   const declared = limits(expected);
-  const [highest] = running ? limitSteps(limits(running), declared).slice(0, -1) : [];
+  const [highest] = limitSteps(limits(running), declared).slice(0, -1);
   if (highest === undefined) return [{}];
   const changed = Object.entries(highest).filter(([name, value]) => value !== declared[name]);
   const intermediate = Object.fromEntries(changed.map(([name, value]) => [name, `${value}`]));
@@ -89,8 +93,9 @@ async function refuseFewerThanPrepared(
 ): Promise<void> {
   const limit = Number(expected.get("max_prepared_transactions") ?? 0);
   const query = "select format('%L in database %I', gid, database) as name from pg_prepared_xacts order by prepared";
-  const open = await patroni.queryPrimary(connections, (client) => client.query(query));
-  if (!open || open.rows.length <= limit) return;
+  const primary = await requirePrimary(patroni, connections, noPrimaryRemedy);
+  const open = await connections.use(primary, (client) => client.query(query));
+  if (open.rows.length <= limit) return;
   throw new UserError(
     `max_prepared_transactions can't be ${limit}: PostgreSQL would not start, because the number of prepared transactions is ${open.rows.length}.
 Nothing was changed. End them first (commit prepared …, rollback prepared …): ${open.rows.map(({ name }) => name).join(", ")}.`,

@@ -1,47 +1,70 @@
 import { recordedData } from "../cluster/dataRecord.ts";
+import { type Deployment, editGuard, type Guards, pass, refuse, refuseIf } from "../cluster/guard.ts";
 import { findRenameConflict } from "../cluster/nodes/databaseRename.ts";
 import { findMemoryShortage } from "../cluster/nodes/memory.ts";
-import { findUnvalidatedSettings } from "../cluster/nodes/pendingRestart.ts";
+import { checkUnvalidatedSettings } from "../cluster/nodes/pendingRestart.ts";
 import { findStalledUpdate } from "../cluster/nodes/unfinishedUpdate.ts";
 import { findDataLoss, findDiskShortage } from "../cluster/nodes/volumes.ts";
-import { imageOf } from "../docker/buildImage.ts";
 import { findUnreachableHosts } from "../docker/clusterContainers.ts";
-import { checkExtensionRemoval } from "../features/databases/extensionsInUse.ts";
-import { checkLocaleChange } from "../features/databases/localeEdits.ts";
-import { checkSiteLink, checkSiteRemoval } from "../features/sites/preflight.ts";
-import type { Changes, Declared } from "../model/change.ts";
+import type { Declared } from "../model/change.ts";
 import type { ClusterPlan } from "../model/clusterPlan.ts";
-import { Connections } from "../postgres/connections.ts";
+import { otherVersionOf, versionOf } from "../model/postgres/versions.ts";
+import { renderChanges } from "../plan/changes/review.ts";
+import { commandLine } from "../util/commandLine.ts";
+import { checkPasswordRotation } from "./passwordRotation.ts";
 
 /** Returns a refusal if a cluster that had data has lost its volumes: an empty database in its place would look like success. */
 export async function checkLostVolumes(applied: ClusterPlan | undefined, plan: ClusterPlan) {
   return applied || recordedData(plan.stack) !== undefined ? findDataLoss(applied ?? plan) : undefined;
 }
 
-/** Returns the first reason why the cluster's current state does not allow an edit; undefined if there is none. */
-export async function checkEditPreconditions(
-  applied: Declared,
-  { plan, spec }: Declared,
-  changes: Changes,
-): Promise<string | undefined> {
-  const tooLittleMemory = findMemoryShortage(applied.spec, spec);
-  if (tooLittleMemory) return tooLittleMemory;
-  await using connections = new Connections();
-  const refusal =
-    (await checkMovedContainers(applied.plan, plan)) ||
-    (await checkSiteRemoval(applied.plan, plan)) ||
-    (await checkSiteLink(applied.plan, plan, changes, imageOf(spec).name)) ||
-    (await findUnvalidatedSettings(applied.plan, connections)) ||
-    (await findStalledUpdate(plan, imageOf(spec).name)) ||
-    (await checkExtensionRemoval(applied, spec, connections)) ||
-    (await checkLocaleChange(applied, spec, connections));
-  if (refusal) return refusal;
-  if (changes.list.some(({ cost }) => cost === "rename")) {
-    const notRenamed = await findRenameConflict(applied.spec.database, plan, connections);
-    if (notRenamed) return notRenamed;
-  }
-  const noDiskSpace = await findDiskShortage(applied.plan, plan);
-  return noDiskSpace && `There is ${noDiskSpace}.`;
+/** Edits that are refused whatever the cluster's condition. */
+export const declarationGuards: Guards = {
+  edit: [
+    editGuard("whether this edit is supported", async (context) => {
+      const list = context.changes.list.filter(({ cost }) => cost === "refused");
+      if (list.length === 0) return pass();
+      return refuse([renderChanges({ list }).trimEnd(), ...(await adviseUpgrade(context.applied, context))].join("\n"));
+    }),
+    editGuard("whether the nodes have enough memory", ({ applied, spec }) =>
+      refuseIf(findMemoryShortage(applied.spec, spec)),
+    ),
+  ],
+};
+
+/** Edits that the cluster's current condition does not allow. */
+export const clusterGuards: Guards = {
+  edit: [
+    editGuard("whether containers can move to other hosts", async ({ applied, plan }) =>
+      refuseIf(await checkMovedContainers(applied.plan, plan)),
+    ),
+    editGuard("whether the nodes would start again with their settings", checkUnvalidatedSettings),
+    editGuard("whether the last rolling update has stalled", async ({ plan, image }) =>
+      refuseIf(await findStalledUpdate(plan, image)),
+    ),
+    editGuard("whether the database was renamed", async ({ applied, plan, changes, connections }) => {
+      if (!changes.list.some(({ cost }) => cost === "rename")) return pass();
+      return refuseIf(await findRenameConflict(applied.spec.database, plan, connections));
+    }),
+    editGuard("whether there is disk space for the new nodes", async ({ applied, plan }) => {
+      const shortage = await findDiskShortage(applied.plan, plan);
+      return refuseIf(shortage && `There is ${shortage}.`);
+    }),
+    editGuard("whether passwords can be rotated", async ({ applied, spec, faults }) => {
+      const { passwords } = applied.spec.rotation;
+      if (spec.rotation.passwords <= passwords) return pass();
+      const blocking = (await faults).filter(({ repairedByUp }) => !repairedByUp);
+      return refuseIf(checkPasswordRotation(blocking, passwords));
+    }),
+  ],
+};
+
+/** `up` refuses an edit of PostgreSQL's major version. Returns the lines that point to `upgrade`; none for other edits. */
+async function adviseUpgrade(before: Declared, { spec, forecastUpgrade }: Deployment): Promise<string[]> {
+  const version = versionOf(spec);
+  if (version === versionOf(before.spec) || otherVersionOf(before.spec) || otherVersionOf(spec)) return [];
+  const forecast = forecastUpgrade ? [await forecastUpgrade(before, version)] : [];
+  return [...forecast, `To begin: ${commandLine("upgrade")} --stack ${spec.stack} --to ${version}`];
 }
 
 /** Pulumi skips the resources of a host that is unreachable but still declared, so it would not create them on another host either. */

@@ -1,3 +1,4 @@
+import { pass, refuse, type TargetContext, type Verdict } from "../cluster/guard.ts";
 import { engineOf, findReachableEngines, findUnreachableHosts } from "../docker/clusterContainers.ts";
 import type { Changes, Declared } from "../model/change.ts";
 import { type ClusterPlan, type ContainerPlan, dockerCommandOnHost } from "../model/clusterPlan.ts";
@@ -5,26 +6,25 @@ import { withReplacedContainers } from "../plan/changes/codeChanges.ts";
 import { compareWithState, otherProjectAdvice } from "../pulumi/recover.ts";
 import { lostStateAdvice } from "../pulumi/stack.ts";
 import type { RecordedResource, StackState } from "../pulumi/state.ts";
-import { findClusterRecord } from "../runtime/clusterRecord.ts";
-import { commandLine } from "../util/commandLine.ts";
-import { UserError } from "../util/userError.ts";
+import { commandToAcceptLoss } from "./losses.ts";
 
 const compareReachableHosts = async (plan: ClusterPlan, state: StackState) =>
   compareWithState(plan.stack, await findReachableEngines(plan), state);
 
-/**
- * For the Pulumi program: throws a UserError if the cluster has containers and the state knows none of them. They would get this
- * state's certificates and passwords. `isInProgram`: there is no stack file, so the `destroy` command can't help.
- */
-export async function refuseUnknownCluster(plan: ClusterPlan, state: StackState, isInProgram: boolean): Promise<void> {
-  const { unknownContainers, knowsSome } = await compareReachableHosts(plan, state);
-  if (knowsSome || unknownContainers.length === 0) return;
+/** Refuses if the state knows none of the cluster's containers. They would get its certificates and passwords. */
+export async function checkUnknownCluster({ plan, state, pulumi }: TargetContext): Promise<Verdict> {
+  const { unknownContainers, knowsSome } = await compareReachableHosts(plan, await state);
+  if (knowsSome || unknownContainers.length === 0) return pass();
+  // Without a stack file, the `destroy` command can't help.
+  const isInProgram = pulumi?.inProgram !== undefined;
+  const backend = process.env.PULUMI_BACKEND_URL?.replace(/\?.*/, "").replace(/\/\/[^/]*@/, "//");
   const lines = [
     `${plan.stack} has containers that Pulumi's state does not know: ${unknownContainers.toSorted().join(", ")}. Nothing was changed.`,
     ...(isInProgram ? [] : [otherProjectAdvice(plan.stack)]),
     "Their state is elsewhere, or it was lost. PULUMI_BACKEND_URL or `pulumi login` select the backend that holds it.",
+    ...(backend ? [`The current backend is ${backend}.`] : []),
   ];
-  throw new UserError(
+  return refuse(
     [...lines, ...(isInProgram ? await manualRecoverySteps(plan) : lostStateAdvice(plan.stack))].join("\n"),
   );
 }
@@ -96,24 +96,24 @@ export function staleStateRisks(resources: readonly RecordedResource[], cluster:
   ].filter((each) => each !== false);
 }
 
-/** Throws a UserError if an outdated state would harm the cluster. `overrideCommand`: proceeds regardless. */
-export async function refuseStaleState(
-  state: StackState,
-  declared: Declared,
-  { prefix = "", overrideCommand = `${commandLine("up")} --stack ${declared.plan.stack} --allow-data-loss` } = {},
-): Promise<void> {
-  const record = await findClusterRecord(declared);
-  if (record === undefined) return;
-  const { stack } = record.plan;
-  const { unknownContainers } = await compareReachableHosts(record.plan, state);
-  const risks = staleStateRisks(state.resources, { ...record, prefix, unknown: unknownContainers });
-  if (risks.length === 0) return;
-  throw new UserError(
+/** Refuses if an outdated state would harm the cluster. */
+export async function checkStaleState(context: TargetContext): Promise<Verdict> {
+  if (context.allowsDataLoss) return pass();
+  const [state, record] = await Promise.all([context.state, context.record]);
+  const prefix = context.pulumi?.prefix ?? "";
+  // Without a record, the containers still show an outdated state. The generations of the secrets are not known.
+  const rotation = { ...context.spec.rotation, passwords: 1, ca: 1 };
+  const running = record ?? { plan: context.plan, spec: { ...context.spec, rotation } };
+  const { stack } = running.plan;
+  const { unknownContainers } = await compareReachableHosts(running.plan, state);
+  const risks = staleStateRisks(state.resources, { ...running, prefix, unknown: unknownContainers });
+  if (risks.length === 0) return pass();
+  return refuse(
     [
       `Pulumi's state is older than ${stack}: it may be an outdated copy, or another tool has recreated containers. Nothing was changed. The state lacks:`,
       ...risks.map((risk) => `  ${risk}`),
       "The newest state is where the last `up` ran: run `pulumi stack export --file FILE` there, and `pulumi stack import --file FILE` here.",
-      `If there is no newer state: ${overrideCommand}`,
+      `If there is no newer state: ${commandToAcceptLoss(context)}`,
     ].join("\n"),
   );
 }

@@ -1,4 +1,4 @@
-import { mkdirSync } from "node:fs";
+import { mkdirSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { clusterRecordCopyOf } from "../cluster/dataRecord.ts";
 import { containerOf } from "../docker/clusterContainers.ts";
@@ -20,12 +20,14 @@ import { replaceFile } from "../util/replaceFile.ts";
 export interface ClusterRecord extends Declared {
   /** The faults found before the last verification; see `preflight`. */
   readonly found: string;
+  /** In milliseconds since the epoch. An earlier release did not record it. */
+  readonly writtenAt?: number;
 }
 
 const file = "cluster.json";
 
 export async function writeClusterRecord({ plan, spec, found }: ClusterRecord): Promise<void> {
-  const text = JSON.stringify({ ...specEnvironment(spec), FOUND: found });
+  const text = JSON.stringify({ ...specEnvironment(spec), FOUND: found, WRITTEN_AT: `${Date.now()}` });
   const write = `cd ${paths.etcd} && printf %s "$1" > ${file}.new && sync ${file}.new && mv ${file}.new ${file}`;
   const writes = containersWithRole(plan, "arbiter").map(async ({ name }) => {
     const arbiter = containerOf(plan, name);
@@ -44,17 +46,26 @@ export async function readClusterRecord(arbiter: Container): Promise<ClusterReco
   if (text === undefined) return undefined;
   const environment = JSON.parse(text);
   const spec = specFromEnvironment(environment);
-  return { spec, plan: planCluster(spec), found: environment.FOUND ?? "" };
+  return {
+    spec,
+    plan: planCluster(spec),
+    found: environment.FOUND ?? "",
+    writtenAt: Number(environment.WRITTEN_AT ?? 0),
+  };
 }
 
-/** The record of the first arbiter that has one. */
+/** The newest record of the reachable arbiters. One that was down during the last `up` has an older one. */
 export async function findClusterRecord({ plan }: Pick<Declared, "plan">): Promise<ClusterRecord | undefined> {
-  for (const { name } of containersWithRole(plan, "arbiter")) {
-    const record = await readClusterRecord(containerOf(plan, name)).catch(ignoreUnreachableHost);
-    if (record) return record;
-  }
-  return undefined;
+  const reads = containersWithRole(plan, "arbiter").map(({ name }) =>
+    readClusterRecord(containerOf(plan, name)).catch(ignoreUnreachableHost),
+  );
+  const records = (await Promise.all(reads)).filter((record) => record !== undefined);
+  return records.toSorted((a, b) => (b.writtenAt ?? 0) - (a.writtenAt ?? 0))[0];
 }
+
+/** When this checkout last wrote a record; undefined if it never has. */
+export const readLastRecordTime = (stack: string): number | undefined =>
+  statSync(clusterRecordCopyOf(stack), { throwIfNoEntry: false })?.mtimeMs;
 
 /** What the last `up` declared for the existing data, even if the cluster has been destroyed or has lost etcd's volume since. */
 export async function findLastAppliedSpec(plan: ClusterPlan): Promise<ClusterSpec | undefined> {

@@ -79,7 +79,8 @@ export async function prepare(
     await refuseOtherProject(cluster, { hosts, resources: state?.resources }, project);
     if (state !== undefined) {
       const { refuseOtherEngine } = await import("../pulumi/sameEngine.ts");
-      await refuseOtherEngine(prepared, cluster, state.resources); // before anything is created on this Engine
+      // Before anything is created on this Engine.
+      await refuseOtherEngine(prepared, cluster, state.resources, { mayBeDown: !needs.docker });
       const { caCertificate } = state.resources.find(({ type }) => type === "pulumi:pulumi:Stack")?.outputs ?? {};
       if (typeof caCertificate === "string") provideCaFile(cluster, caCertificate, project);
     }

@@ -12,3 +12,15 @@ export class Refusal extends UserError {
     this.reason = reason;
   }
 }
+
+/** Something that a decision depends on cannot be read. `remedy` says how to read it, and must not destroy data. */
+export class Unreadable extends UserError {
+  readonly detail: string;
+  readonly remedy: string;
+
+  constructor(detail: string, remedy: string) {
+    super(`${detail}\nWhat to do: ${remedy}`);
+    this.detail = detail;
+    this.remedy = remedy;
+  }
+}

@@ -3,8 +3,8 @@ import { type ClusterPlan, clientScope } from "../../model/clusterPlan.ts";
 import { projectName } from "../../model/clusterSpec.ts";
 import type { Connections } from "../../postgres/connections.ts";
 import { Patroni } from "../../postgres/patroni.ts";
+import { requirePrimary } from "../../postgres/readings.ts";
 import { psqlCommand } from "../../util/commandLine.ts";
-import { until } from "../../util/until.ts";
 import { UserError } from "../../util/userError.ts";
 import { recordedData } from "../dataRecord.ts";
 import { explainLoss } from "./volumes.ts";
@@ -20,17 +20,9 @@ export async function findRenameConflict(
 ): Promise<string | undefined> {
   const { database } = plan;
   const patroni = new Patroni(plan, clientScope(plan));
-  const readPrimary = async () => {
-    const primary = await patroni.leader();
-    const container = primary && patroni.container(primary.name);
-    const existing =
-      container &&
-      (await connections.useIfUp(container, (client) => findExistingDatabases(client, [oldName, database])));
-    return existing && { container, existing };
-  };
-  const noPrimary = `Cannot change \`database\` to ${database} while there is no primary: run \`up\` with ${oldName} first.`;
-  const onTimeout = () => new UserError(noPrimary);
-  const { container, existing } = await until(readPrimary, { timeout: 30_000, onTimeout });
+  const remedy = `run \`up\` with \`database: ${oldName}\` first, and then change it to ${database}`;
+  const container = await requirePrimary(patroni, connections, remedy);
+  const existing = await connections.use(container, (client) => findExistingDatabases(client, [oldName, database]));
   if (!existing.includes(oldName) || existing.includes(database)) return undefined;
   const statements = [
     `alter database "${oldName}" allow_connections false`,

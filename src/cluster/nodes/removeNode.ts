@@ -1,7 +1,10 @@
 import { Container } from "../../docker/container.ts";
+import { describeError } from "../../docker/describeError.ts";
 import type { PortBinding } from "../../docker/ports.ts";
 import type { NodePlan } from "../../model/clusterPlan.ts";
 import { type Member, requestPatroni } from "../../postgres/patroni.ts";
+import { runsAsPrimary } from "../../postgres/readings.ts";
+import { commandLine } from "../../util/commandLine.ts";
 import { say } from "../../util/progress.ts";
 import { UserError } from "../../util/userError.ts";
 import { filterRunning } from "../config/reload.ts";
@@ -50,7 +53,7 @@ async function switchOverBeforeRemoval(
     return;
   }
   const answer = await requestPatroni(container, "GET", "/cluster");
-  if (answer === undefined) return;
+  if (answer?.status !== 200) return refusePossiblePrimary(container, stack, removed);
   const { scope, members }: { scope?: string; members: readonly Member[] } = JSON.parse(answer.body);
   // A removed subscriber has no node to switch over to, and its data is kept.
   if (nodes.every((node) => node.scope !== scope)) return;
@@ -72,4 +75,16 @@ async function switchOverBeforeRemoval(
   );
   const promoted = await switchOver(container, removed, candidate.name, say);
   say(`removing ${removed}: ${promoted} is now the primary`);
+}
+
+/** Without Patroni there is no switchover, and the other nodes might lack the last commits of a removed primary. */
+async function refusePossiblePrimary(container: Container, stack: string, node: string): Promise<void> {
+  const problem = await runsAsPrimary(container).then(
+    (isPrimary) => isPrimary && "it is the primary",
+    (error) => `it may be the primary (${describeError(error)})`,
+  );
+  if (!problem) return;
+  throw new UserError(`Cannot remove ${node}: its Patroni does not answer, and ${problem}.
+If another node is the primary, stop the container ${container.name}, and run \`up\` again.
+Otherwise declare ${node} again, and repair it first: ${commandLine("status")} --stack ${stack}`);
 }

@@ -3,6 +3,7 @@ import type { Container } from "../../docker/container.ts";
 import type { Connections } from "../../postgres/connections.ts";
 import { type Patroni, requestPatroni } from "../../postgres/patroni.ts";
 import { until, untilOrTimeout } from "../../util/until.ts";
+import { Unreadable } from "../../util/userError.ts";
 
 /** For standbys to synchronise existing slots, which clients are reading from. */
 const slotSyncTimeoutMs = 90_000;
@@ -18,15 +19,33 @@ export async function awaitSlotsForSwitchover(
   connections: Connections,
   say: (line: string) => void,
 ): Promise<string> {
-  const onPrimary = <T>(work: (client: Client) => Promise<T>) => connections.useIfUp(patroni.container(primary), work);
-  const wanted = (await onPrimary((client) => readFailoverSlots(client, "true"))) ?? [];
+  const onPrimary = <T>(work: (client: Client) => Promise<T>) => connections.use(patroni.container(primary), work);
+  const wanted = await onPrimary((client) => readFailoverSlots(client, "true"));
   let reported = false;
-  return awaitSyncedSlots(wanted, patroni, candidates, connections, slotSyncTimeoutMs, async (missing) => {
-    if (!reported) say(`waiting for copies of replication slots: ${missing}`);
-    reported = true;
-    // Without a new snapshot record, clients cannot advance their slots to a position that a standby can synchronise.
-    await onPrimary((client) => client.query("select pg_log_standby_snapshot()"));
+  const unsynced = await awaitSyncedSlots(
+    wanted,
+    patroni,
+    candidates,
+    connections,
+    slotSyncTimeoutMs,
+    async (missing) => {
+      if (!reported) say(`waiting for copies of replication slots: ${missing}`);
+      reported = true;
+      // Without a new snapshot record, clients cannot advance their slots to a position that a standby can synchronise.
+      await onPrimary((client) => client.query("select pg_log_standby_snapshot()"));
+    },
+  );
+  if (unsynced !== "" || wanted.length === 0) return unsynced;
+  // That wait skips a standby that does not answer, which Patroni might still promote.
+  const perNode = candidates.map(async (node) => {
+    const copied = await connections.useIfUp(patroni.container(node), (client) => readFailoverSlots(client, "synced"));
+    if (copied) return wanted.filter((name) => !copied.includes(name)).map((name) => `${name} on ${node}`);
+    throw new Unreadable(
+      `Cannot check whether ${node} has copies of the replication slots: it does not accept connections.`,
+      "choose another standby with --to, or repair this one first",
+    );
   });
+  return (await Promise.all(perNode)).flat().join(", ");
 }
 
 /** The names of the logical slots that are meant to survive a failover. */

@@ -1,25 +1,29 @@
 import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
+import { type Guards, pass, refuse, type TargetContext, type Verdict } from "../../cluster/guard.ts";
 import type { Changes } from "../../model/change.ts";
 import type { ClusterPlan } from "../../model/clusterPlan.ts";
 import { stackConfigPath } from "../../model/clusterSpec.ts";
 import { commandLine } from "../../util/commandLine.ts";
 import { projectDir } from "../../util/project.ts";
 import { formatAgo } from "../../util/units.ts";
-import { UserError } from "../../util/userError.ts";
 import { readBackups } from "./readBackups.ts";
 
 /** Starts the first line of a stack file whose restore has not finished. The command that resumes the restore comes next. */
 export const pendingRestoreMarker = "# To be restored: ";
 
-/** @throws UserError if the stack is still waiting for its restore, because `up` would create an empty database. */
-export async function refusePendingRestore(stack: string): Promise<void> {
+export const backupGuards: Guards = {
+  target: [{ subject: "whether a restore is unfinished", check: checkPendingRestore }],
+};
+
+/** Refuses a stack that is still waiting for its restore, because `up` would create an empty database. */
+async function checkPendingRestore({ plan: { stack } }: TargetContext): Promise<Verdict> {
   const file = stackConfigPath(stack);
-  if (!existsSync(join(projectDir, file))) return; // a cluster in a user's Pulumi program has no stack file
+  if (!existsSync(join(projectDir, file))) return pass(); // a cluster in a user's Pulumi program has no stack file
   const [firstLine] = (await readFile(join(projectDir, file), "utf8")).split("\n");
-  if (!firstLine!.startsWith(pendingRestoreMarker)) return;
-  throw new UserError(
+  if (!firstLine!.startsWith(pendingRestoreMarker)) return pass();
+  return refuse(
     `Stack ${stack} is waiting for its restore to finish: ${firstLine!.slice(pendingRestoreMarker.length)}. To start with an empty database instead, remove the first line of ${file}.`,
   );
 }

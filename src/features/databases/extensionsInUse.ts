@@ -1,9 +1,11 @@
 import pg, { type Client } from "pg";
+import { repairFirst } from "../../cluster/guard.ts";
 import { buildArgsOf, imageHasExtension } from "../../model/buildArgs.ts";
 import type { Declared } from "../../model/change.ts";
 import type { ClusterSpec } from "../../model/clusterSpec.ts";
 import type { Connections } from "../../postgres/connections.ts";
 import { Patroni } from "../../postgres/patroni.ts";
+import { requirePrimary } from "../../postgres/readings.ts";
 import { psqlCommand } from "../../util/commandLine.ts";
 import { isRemoved } from "./libraries.ts";
 
@@ -14,18 +16,21 @@ export async function checkExtensionRemoval(applied: Declared, spec: ClusterSpec
   const removes = remaining.some(({ removedExtensions }) => removedExtensions);
   if (!removes && buildArgsOf(applied.spec).EXTENSIONS === buildArgsOf(afterRemoval).EXTENSIONS) return undefined;
   const losesFiles = (name: string) => imageHasExtension(applied.spec, name) && !imageHasExtension(afterRemoval, name);
+  const isGivenUp = (database: string, name: string) => losesFiles(name) || isRemoved(spec.databases, database, name);
+  const removesNow = applied.spec.databases.some(({ name, extensions }) =>
+    extensions.some((each) => isGivenUp(name, each)),
+  );
   for (const scope of applied.plan.scopes) {
     const patroni = new Patroni(applied.plan, scope);
-    const primary = await patroni.leader();
-    if (!primary) continue;
-    const container = patroni.container(primary.name);
+    // An addition, or a removal that an earlier `up` has applied, must not block the repair of a stopped cluster.
+    if (!removesNow && !(await patroni.leader())) continue;
+    const container = await requirePrimary(patroni, connections, repairFirst);
     const databasesQuery = "select datname as name from pg_database where datallowconn and datconnlimit <> -2";
     for (const database of await connections.use(container, (client) => queryNames(client, databasesQuery))) {
       if (spec.databases.some(({ name, remove }) => remove && name === database)) continue;
       const withClient = <T>(work: (client: Client) => Promise<T>) => connections.use(container, work, database);
-      const isGoingAway = (name: string) => losesFiles(name) || isRemoved(spec.databases, database, name);
       const installed = await withClient((client) => queryNames(client, "select extname as name from pg_extension"));
-      const toRemove = installed.filter(isGoingAway);
+      const toRemove = installed.filter((name) => isGivenUp(database, name));
       if (toRemove.length === 0) continue;
       const drop = `drop extension ${toRemove.map(pg.escapeIdentifier).join(", ")}`;
       const what = `${database} needs ${toRemove.join(", ")}`;

@@ -1,3 +1,13 @@
+import {
+  editGuard,
+  type Guards,
+  pass,
+  refuse,
+  refuseIf,
+  repairFirst,
+  unknown,
+  type Verdict,
+} from "../../cluster/guard.ts";
 import { containerOf } from "../../docker/clusterContainers.ts";
 import { imageNameOf } from "../../docker/images.ts";
 import type { Changes, Cost } from "../../model/change.ts";
@@ -6,16 +16,29 @@ import { hasTwoSites, siteOf } from "../../model/sites.ts";
 import { commandLine } from "../../util/commandLine.ts";
 import { maxSilenceSeconds, readSiteReports } from "./reports.ts";
 
-/** Returns a refusal if an edit keeps the nodes of one site only, and that site is not known to be primary. */
-export async function checkSiteRemoval(applied: ClusterPlan, plan: ClusterPlan): Promise<string | undefined> {
-  if (!hasTwoSites(applied)) return undefined;
+export const siteGuards: Guards = {
+  edit: [
+    editGuard("whether the remaining site is primary", ({ applied, plan }) => checkSiteRemoval(applied.plan, plan)),
+    editGuard("the link between the sites", async ({ applied, plan, changes, image }) =>
+      refuseIf(await checkSiteLink(applied.plan, plan, changes, image)),
+    ),
+  ],
+};
+
+/** Does not pass if an edit keeps the nodes of one site only, and that site is not known to be primary. */
+async function checkSiteRemoval(applied: ClusterPlan, plan: ClusterPlan): Promise<Verdict> {
+  if (!hasTwoSites(applied)) return pass();
   const kept = applied.nodes.filter((old) =>
     plan.nodes.some(({ name, host = old.host }) => name === old.name && host === old.host),
   );
-  if (new Set(kept.map((node) => siteOf(applied, node))).size !== 1) return undefined;
-  if ((await readSiteReports(applied, kept)).some(({ is_writable }) => is_writable)) return undefined;
-  return `This edit keeps only site ${siteOf(applied, kept[0]!)}, which does not accept writes. Undo the edit, and first: ${commandLine("switchover")} --stack ${plan.stack} --to ${kept[0]!.name}
-If the other site is lost, use \`failover\` instead.`;
+  if (new Set(kept.map((node) => siteOf(applied, node))).size !== 1) return pass();
+  const reports = await readSiteReports(applied, kept);
+  if (reports.some(({ is_writable }) => is_writable)) return pass();
+  const silent = kept.map(({ name }) => name).filter((name) => reports.every(({ node }) => node !== name));
+  if (silent.length > 0 && !reports.some(({ is_standby }) => is_standby))
+    return unknown(`Patroni does not answer on ${silent.join(", ")}`, repairFirst);
+  return refuse(`This edit keeps only site ${siteOf(applied, kept[0]!)}, which does not accept writes. Undo the edit, and first: ${commandLine("switchover")} --stack ${plan.stack} --to ${kept[0]!.name}
+If the other site is lost, use \`failover\` instead.`);
 }
 
 const rollingCosts: readonly Cost[] = ["replace", "restart", "restartTwice", "primaryFirst"];
@@ -24,7 +47,7 @@ const rollingCosts: readonly Cost[] = ["replace", "restart", "restartTwice", "pr
  * Returns a refusal if an edit restarts nodes while the link is broken: each restart would wait for the standby site to stream. An edit
  * of addresses or ports passes, because it may be the repair.
  */
-export async function checkSiteLink(
+async function checkSiteLink(
   applied: ClusterPlan,
   plan: ClusterPlan,
   { list }: Changes,

@@ -1,33 +1,38 @@
+import { pass, refuse, type Verdict } from "../../cluster/guard.ts";
 import { imageOf } from "../../docker/buildImage.ts";
 import { containerOf, withoutUnreachableNodes } from "../../docker/clusterContainers.ts";
 import { distributeImage } from "../../docker/distributeImage.ts";
-import { engineAt } from "../../docker/engine.ts";
-import { checkHosts } from "../../docker/supportedEngine.ts";
+import { engineAddressOf, engineAt } from "../../docker/engine.ts";
 import type { Declared } from "../../model/change.ts";
 import type { ClusterPlan } from "../../model/clusterPlan.ts";
 import { Patroni } from "../../postgres/patroni.ts";
 import type { Prepared } from "../../pulumi/prepared.ts";
 import { runPulumi } from "../../pulumi/runPulumi.ts";
+import { readEngineIdentity } from "../../pulumi/sameEngine.ts";
 import type { RecordedResource } from "../../pulumi/state.ts";
 import { say } from "../../util/progress.ts";
-import { Refusal } from "../../util/userError.ts";
 
 // With and without `hosts`, the same Docker objects belong to different resources. Pulumi would create the new ones before it
 // deletes the old ones, whose names and ports they need.
 
-/** Throws a UserError unless every remaining node, and every primary, stays on the Docker Engine that has its data. */
-export async function refuseMovedNodes(applied: ClusterPlan, plan: ClusterPlan): Promise<void> {
+/** Refuses unless every remaining node, and every primary, stays on the Docker Engine that has its data. */
+export async function checkMovedNodes(applied: ClusterPlan, plan: ClusterPlan): Promise<Verdict> {
   const isKept = (node: string) => plan.nodes.some(({ name }) => name === node);
   for (const scope of applied.scopes) {
     const primary = await new Patroni(applied, scope).primary();
     for (const node of scope.nodes.filter((each) => isKept(each) || each === (primary ?? each))) {
-      const idIn = async (each: ClusterPlan) => (await containerOf(each, node).inspect())?.Id;
+      const idIn = async (each: ClusterPlan) => {
+        const container = containerOf(each, node);
+        // A container that is missing on both Engines does not show that they are the same.
+        return (await container.inspect())?.Id ?? readEngineIdentity(engineAddressOf(container.engine));
+      };
       if (isKept(node) && (await idIn(plan)) === (await idIn(applied))) continue;
-      throw new Refusal(
+      return refuse(
         `While the key \`hosts\` is added or removed, ${node} must stay on its Docker Engine. A later edit can move or remove it.`,
       );
     }
   }
+  return pass();
 }
 
 /** Destroys the containers and networks, but neither the data nor the credentials. Returns Pulumi's exit code. */
@@ -38,7 +43,6 @@ export async function removeContainers(
   resources: readonly RecordedResource[],
 ): Promise<number> {
   // What may fail or take long comes before the downtime.
-  await checkHosts(spec.hosts);
   const addresses = spec.hosts.flatMap(({ docker = [] }) => docker);
   for (const { docker } of spec.hosts) await distributeImage(engineAt(docker), imageOf(spec), addresses, say);
   if (applied) await stopNodes(await withoutUnreachableNodes(applied));

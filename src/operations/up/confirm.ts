@@ -2,6 +2,7 @@ import { takeOverLosses, takeOverNote } from "../../compat/takeOver.ts";
 import type { Change } from "../../model/change.ts";
 import type { ClusterPlan } from "../../model/clusterPlan.ts";
 import { renderChanges } from "../../plan/changes/review.ts";
+import { describeRefusedLosses } from "../../reconcile/losses.ts";
 import { commandLine } from "../../util/commandLine.ts";
 import { confirm, isInteractive } from "../../util/prompt.ts";
 import { UserError } from "../../util/userError.ts";
@@ -16,7 +17,7 @@ export interface Consent {
 
 /** Asks before the cluster of an earlier release is stopped. Returns false if the user declines. */
 export async function confirmTakeOver(consent: Consent, plan: ClusterPlan): Promise<boolean> {
-  if (!(await confirmLosses(consent, "up", await takeOverLosses(plan)))) return false;
+  if (!(await confirmLosses(consent, "up", await takeOverLosses(plan, consent.allowDataLoss === true)))) return false;
   if (consent.yes || !isInteractive()) return true;
   process.stderr.write(takeOverNote(consent.stack));
   return askToContinue();
@@ -29,16 +30,15 @@ export async function confirmLosses(
   list: readonly Change[],
 ): Promise<boolean> {
   if (list.length === 0 || allowDataLoss) return true;
-  const text = renderChanges({ list });
   if (yes || !isInteractive()) {
     const overrideCommand = `${commandLine(verb)} --stack ${stack} --allow-data-loss`;
-    throw new UserError(`${text}Nothing was changed. To accept this data loss: ${overrideCommand}`);
+    throw new UserError(describeRefusedLosses(list, overrideCommand));
   }
-  process.stderr.write(text);
+  process.stderr.write(renderChanges({ list }));
   return askToContinue();
 }
 
-async function askToContinue(): Promise<boolean> {
+export async function askToContinue(): Promise<boolean> {
   const agreed = await confirm("Continue?");
   if (!agreed) process.stderr.write("Nothing was changed.\n");
   return agreed;

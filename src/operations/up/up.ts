@@ -1,14 +1,13 @@
 import type Docker from "dockerode";
 import { removeStaleEtcdMembers } from "../../cluster/etcdMembers.ts";
+import type { Deployment } from "../../cluster/guard.ts";
 import { certificatesToRenew } from "../../cluster/pki/certificates.ts";
 import { isFormat0 } from "../../compat/format0.ts";
 import { takeOver } from "../../compat/takeOver.ts";
-import { imageOf } from "../../docker/buildImage.ts";
 import { findReachableEngines } from "../../docker/clusterContainers.ts";
-import { refusePendingRestore } from "../../features/backups/preflight.ts";
 import { renderReport } from "../../health/report.ts";
 import { nameOnHost } from "../../model/addresses.ts";
-import type { Declared } from "../../model/change.ts";
+import type { Change, Declared } from "../../model/change.ts";
 import type { ClusterPlan } from "../../model/clusterPlan.ts";
 import { renderChanges } from "../../plan/changes/review.ts";
 import { planCluster } from "../../plan/planCluster.ts";
@@ -23,15 +22,20 @@ import {
   renewPool,
 } from "../../pulumi/programVariables.ts";
 import { recoverInterrupted, removeUntrackedObjects } from "../../pulumi/recover.ts";
-import { refuseRenamedStack } from "../../pulumi/renamedStack.ts";
 import { runPulumi } from "../../pulumi/runPulumi.ts";
 import { diagnoseSecretsFailure } from "../../pulumi/stack.ts";
-import { changesHostsKey, type RecordedResource, readStackState, resourceNameOf } from "../../pulumi/state.ts";
+import {
+  changesHostsKey,
+  type RecordedResource,
+  readStackState,
+  resourceNameOf,
+  type StackState,
+} from "../../pulumi/state.ts";
 import {
   excludeHostArgs,
   findUnreachableProviders,
-  refuseUnreachableNewHosts,
   removeHostsFromState,
+  type UnreachableHost,
 } from "../../pulumi/unreachableHosts.ts";
 import {
   type AppliedCluster,
@@ -39,19 +43,20 @@ import {
   findPostDeployHook,
   readLastApplied,
 } from "../../reconcile/appliedCluster.ts";
-import { findRisks, preflight } from "../../reconcile/preflight.ts";
 import { reconcileCluster } from "../../reconcile/reconcile.ts";
-import { checkLostVolumes } from "../../reconcile/refusals.ts";
 import { restartContainers } from "../../reconcile/restartContainers.ts";
-import { findForeignContainers, refuseStaleState } from "../../reconcile/stateMismatch.ts";
+import { findForeignContainers } from "../../reconcile/stateMismatch.ts";
+import { readLastRecordTime } from "../../runtime/clusterRecord.ts";
 import { prepare } from "../../toolchain/prepare.ts";
 import { say } from "../../util/progress.ts";
 import { projectDir } from "../../util/project.ts";
-import { confirm, isInteractive } from "../../util/prompt.ts";
-import { Refusal, UserError } from "../../util/userError.ts";
+import { isInteractive } from "../../util/prompt.ts";
+import { UserError } from "../../util/userError.ts";
 import { switchover } from "../switchover.ts";
-import { refuseMovedNodes, removeContainers } from "./changeHosts.ts";
-import { type Consent, confirmLosses, confirmTakeOver } from "./confirm.ts";
+import { removeContainers } from "./changeHosts.ts";
+import { askToContinue, type Consent, confirmLosses, confirmTakeOver } from "./confirm.ts";
+import { describePostponed } from "./postponed.ts";
+import { checkEdit, checkTarget, errorFor, findRisks, type PreflightResult } from "./preflight.ts";
 import { hashInputs, isUnchanged, saveInputHash } from "./unchanged.ts";
 
 export interface UpOptions extends Consent {
@@ -69,21 +74,14 @@ export async function up(options: UpOptions): Promise<number> {
   const isTakeOver = isFormat0(run.resources);
   if (isTakeOver && !(await takeOverOldCluster(run))) return 1;
 
-  refuseRenamedStack(run.plan, run.resources);
-  await refuseUnreachableNewHosts(run.plan, run.resources);
-  const excludeArgs = await handleUnreachableHosts(run);
-  const applied = readLastApplied(run.resources);
-  const lost = isTakeOver ? undefined : await checkLostVolumes(applied?.plan, run.plan);
-  if (lost) throw new UserError(lost);
-
-  if (!isTakeOver && changesHostsKey(run.resources, run.plan)) return changeHosts(run, applied, options);
+  if (!isTakeOver && changesHostsKey(run.resources, run.plan)) return changeHosts(run, options);
 
   const unchanged = await restartAndCheckUnchanged(run);
   if (unchanged) return finishWithoutPulumi(run, unchanged);
 
-  const driftSummary = await runPreflight(run, applied);
-  if (driftSummary === undefined || !(await removeForeignContainers(run))) return 1;
-  const code = await runPulumiUp(run, driftSummary, excludeArgs);
+  const { losses, driftSummary } = await reviewEdit(run);
+  if (!(await confirmAndRun(run, losses, listEarlySteps(run, losses)))) return 1;
+  const code = await runPulumiUp(run, driftSummary);
   return code === 0 ? finishAfterPulumi(run) : code;
 }
 
@@ -100,29 +98,53 @@ interface Run extends Declared {
   readonly recoveryArgs: readonly string[];
   /** Names of containers that another tool has recreated. They keep serving clients until every check has passed. */
   readonly foreignContainers: readonly string[];
+  /** Unreachable hosts: Pulumi skips those that are still declared, and the others are dropped from its state. */
+  readonly skippedHosts: readonly UnreachableHost[];
+  readonly removedHosts: readonly UnreachableHost[];
   /** Pulumi's state before `pulumi up`. */
   resources: readonly RecordedResource[];
   /** Whether the user has agreed already, so that Pulumi need not ask. */
   confirmed: boolean;
 }
 
-/** Loads the stack file, sets up the toolchain, and cleans up after an interrupted run. */
+/** Loads the stack file, sets up the toolchain, runs the guards of the target, and cleans up after an interrupted run. */
 async function prepareRun({ rest = [], recreateLost, replacePool, ...consent }: UpOptions): Promise<Run> {
   const { stack } = consent;
   const mayRecreate = Boolean(recreateLost || consent.allowDataLoss || isDataLossAllowed());
   const variables = { ...(mayRecreate && { [allowDataLoss]: "1" }), ...(replacePool && { [renewPool]: "yes" }) };
   const spec = await loadSpecFromFile(projectDir, stack);
-  await refusePendingRestore(stack);
   const plan = planCluster(spec);
   const prepared = await prepare({ pulumi: true, docker: "install", baseImage: true, stack });
-  const [state, engines] = await Promise.all([readStackState(prepared, stack), findReachableEngines(plan)]);
-  if (!consent.allowDataLoss) await refuseStaleState(state, { spec, plan });
+  const state = await readStackState(prepared, stack);
+  const [{ objection, warnings }, engines, unreachable] = await Promise.all([
+    checkTarget(deploymentOf({ spec, plan, consent }, state)),
+    findReachableEngines(plan),
+    findUnreachableProviders(state.resources),
+  ]);
+  if (objection) throw new UserError(errorFor(objection).message); // not a Refusal, which callers blame on an edit
+  for (const warning of warnings) say(warning);
   const foreignContainers = (await findForeignContainers(plan, state)).map(({ container }) => container);
   const recoveryArgs = await recoverInterrupted(prepared, stack, engines, foreignContainers);
   const { resources } = await readStackState(prepared, stack);
+  const { skippedHosts = [], removedHosts = [] } = Object.groupBy(unreachable, ({ provider }) =>
+    plan.hosts.some((host) => nameOnHost("host", host) === provider) ? "skippedHosts" : "removedHosts",
+  );
   const request = { stack, spec, plan, consent, mayRecreate, variables, extraArgs: rest };
-  return { ...request, prepared, engines, recoveryArgs, foreignContainers, resources, confirmed: Boolean(consent.yes) };
+  const found = { engines, recoveryArgs, foreignContainers, skippedHosts, removedHosts, resources };
+  return { ...request, ...found, prepared, confirmed: Boolean(consent.yes) };
 }
+
+const deploymentOf = (
+  { spec, plan, consent }: Pick<Run, "spec" | "plan" | "consent">,
+  state: StackState,
+): Deployment => ({
+  spec,
+  plan,
+  state: Promise.resolve(state),
+  isPreview: false,
+  allowsDataLoss: consent.allowDataLoss === true,
+  showsLosses: !consent.yes && isInteractive(),
+});
 
 /** Migrates a cluster whose state has format 0. Returns false if the user declines. */
 async function takeOverOldCluster(run: Run): Promise<boolean> {
@@ -133,22 +155,17 @@ async function takeOverOldCluster(run: Run): Promise<boolean> {
   return true;
 }
 
-/** Adds or removes the key `hosts`, with downtime. `applied` is undefined if an earlier attempt was interrupted. */
-async function changeHosts(run: Run, applied: Declared | undefined, options: UpOptions): Promise<number> {
-  if (applied && (await runPreflight(run, applied)) === undefined) return 1;
-  if (applied) await refuseMovedNodes(applied.plan, run.plan);
-  if (!run.confirmed && isInteractive() && !(await confirm("All containers are replaced at once. Continue?"))) return 1;
+/** Adds or removes the key `hosts`, with downtime. */
+async function changeHosts(run: Run, options: UpOptions): Promise<number> {
+  const applied = readLastApplied(run.resources); // undefined if an earlier attempt was interrupted
+  const { losses } = await reviewEdit(run);
+  const step = {
+    text: "All containers are replaced at once.",
+    run: () => removeHostsFromState(run.prepared, run.stack, run.removedHosts),
+  };
+  if (!(await confirmAndRun(run, losses, [step]))) return 1;
   const { resources } = await readStackState(run.prepared, run.stack);
   return (await removeContainers(run.prepared, run, applied?.plan, resources)) || up({ ...options, yes: true });
-}
-
-/** Drops unreachable hosts from the state if they are no longer declared. Returns Pulumi's arguments to skip the declared ones. */
-async function handleUnreachableHosts({ prepared, stack, plan, resources }: Run): Promise<readonly string[]> {
-  const { declared = [], removed = [] } = Object.groupBy(await findUnreachableProviders(resources), ({ provider }) =>
-    plan.hosts.some((host) => nameOnHost("host", host) === provider) ? "declared" : "removed",
-  );
-  await removeHostsFromState(prepared, stack, removed);
-  return excludeHostArgs(declared);
 }
 
 /**
@@ -167,59 +184,105 @@ async function restartAndCheckUnchanged(run: Run): Promise<AppliedCluster | unde
   return allRunning ? applied : undefined;
 }
 
-async function finishWithoutPulumi({ plan, resources, mayRecreate }: Run, applied: AppliedCluster): Promise<number> {
+async function finishWithoutPulumi(run: Run, applied: AppliedCluster): Promise<number> {
+  const { plan, resources } = run;
   await pruneEtcdMembers(plan);
   const count = resources.filter(({ type }) => !type.startsWith("pulumi:providers:")).length; // as Pulumi counts
   process.stdout.write(`Nothing was edited since the last \`up\`.\n\nResources:\n    ${count} unchanged\n\n`);
-  return reconcileAndVerify(applied, mayRecreate);
+  return reconcileAndVerify(run, applied);
 }
 
-/** Runs the preflight checks in place of the Pulumi program, which can't ask about losses. Returns undefined if the user declines. */
-async function runPreflight({ stack, spec, plan, consent }: Run, applied?: Declared): Promise<string | undefined> {
-  const options = { recorded: applied, isPreview: false };
-  const { refusal, losses, changes, driftSummary } = await preflight({ spec, plan }, imageOf(spec).name, options);
-  if (refusal) throw new Refusal(refusal);
-  if (!(await confirmLosses(consent, "up", losses))) return undefined;
-  const removesPrimary = losses.some(({ nodes }) => plan.nodes.every(({ name }) => name !== nodes[0]));
-  if (removesPrimary) await switchover({ stack, allowDataLoss: true });
-  if (changes) {
-    process.stderr.write(renderChanges(changes));
-    for (const risk of await findRisks(applied?.plan ?? plan, changes)) say(risk);
+/** Runs the guards of the edit in place of the Pulumi program, which can't ask about losses, and prints its impact. */
+async function reviewEdit(run: Run): Promise<PreflightResult> {
+  const { plan, resources } = run;
+  const result = await checkEdit(deploymentOf(run, { resources, pending: [] }));
+  const { objection, changes, warnings } = result;
+  if (objection) throw errorFor(objection);
+  if (changes) process.stderr.write(renderChanges(changes));
+  const risks = changes ? await findRisks(readLastApplied(resources)?.plan ?? plan, changes) : [];
+  for (const line of [...warnings, ...risks]) say(line);
+  return result;
+}
+
+/** A change that has to precede Pulumi, so that a "no" at Pulumi's prompt could not undo it. */
+interface EarlyStep {
+  readonly text: string;
+  run(): Promise<unknown>;
+}
+
+function listEarlySteps(run: Run, losses: readonly Change[]): readonly EarlyStep[] {
+  const { prepared, stack, plan, engines, removedHosts, foreignContainers } = run;
+  const steps: EarlyStep[] = [];
+  // The hook that removes a primary refuses a switchover that loses data.
+  const removed = losses.flatMap(({ nodes }) => nodes).find((node) => plan.nodes.every(({ name }) => name !== node));
+  if (removed) {
+    steps.push({
+      text: `A switchover from ${removed} comes first. The data that it loses cannot be brought back.`,
+      run: () => switchover({ stack, allowDataLoss: true }),
+    });
   }
-  return driftSummary;
+  if (removedHosts.length > 0) {
+    const names = removedHosts.map(({ provider }) => provider).join(", ");
+    steps.push({
+      text: `The resources on ${names} (unreachable) are removed from Pulumi's state.`,
+      run: () => removeHostsFromState(prepared, stack, removedHosts),
+    });
+  }
+  if (foreignContainers.length > 0) {
+    steps.push({
+      text: `Pulumi did not create ${foreignContainers.join(", ")}. Replacing such containers interrupts clients.`,
+      run: async () => removeUntrackedObjects(stack, engines, await readStackState(prepared, stack)),
+    });
+  }
+  return steps;
 }
 
-/** Removes the containers that another tool has recreated, so that Pulumi can create its own. Returns false if the user declines. */
-async function removeForeignContainers(run: Run): Promise<boolean> {
-  if (run.foreignContainers.length === 0) return true;
-  const question = `Pulumi did not create ${run.foreignContainers.join(", ")}. Replacing such containers interrupts clients. Continue?`;
-  if (!run.confirmed && isInteractive() && !(await confirm(question))) return false;
-  run.confirmed = true; // a "no" at Pulumi's prompt would leave them removed
-  await removeUntrackedObjects(run.stack, run.engines, await readStackState(run.prepared, run.stack));
+/** Asks once about the losses and the steps, and then runs the steps. Returns false if the user declines. */
+async function confirmAndRun(run: Run, losses: readonly Change[], steps: readonly EarlyStep[]): Promise<boolean> {
+  if (steps.length === 0) return confirmLosses(run.consent, "up", losses);
+  if (!run.consent.yes && isInteractive()) {
+    process.stderr.write(renderChanges({ list: losses }));
+    for (const { text } of steps) say(text);
+    if (!(await askToContinue())) return false;
+  }
+  run.confirmed = true;
+  for (const step of steps) await step.run();
   return true;
 }
 
-async function runPulumiUp(run: Run, driftSummary: string, excludeArgs: readonly string[]): Promise<number> {
-  const { prepared, stack, resources, recoveryArgs, extraArgs } = run;
+async function runPulumiUp(run: Run, driftSummary: string): Promise<number> {
+  const { prepared, stack, resources, recoveryArgs, extraArgs, skippedHosts } = run;
   const renewArgs = certificatesToRenew(resources).flatMap((urn) => ["--replace", urn]);
   const yesArgs = !run.confirmed && isInteractive() ? [] : ["--yes", "--skip-preview"];
-  const args = ["up", "--stack", stack, ...yesArgs, ...recoveryArgs, ...renewArgs, ...excludeArgs, ...extraArgs];
+  // Verification fails while a host is down, and Pulumi would list every output as deleted.
+  const skipArgs = skippedHosts.length > 0 ? [...excludeHostArgs(skippedHosts), "--suppress-outputs"] : [];
+  const args = ["up", "--stack", stack, ...yesArgs, ...recoveryArgs, ...renewArgs, ...skipArgs, ...extraArgs];
+  const recordedBefore = readLastRecordTime(stack);
   const code = await runPulumi(prepared, args, { ...run.variables, [preflightDrift]: driftSummary });
   if (code === 0) return 0;
   await diagnoseSecretsFailure(prepared, stack);
-  if (findPostDeployHook(resources))
+  // The post-deploy hook writes the record once it has applied everything, whatever the verification finds.
+  if (skippedHosts.length > 0) reportPostponed(run, readLastRecordTime(stack) !== recordedBefore);
+  else if (findPostDeployHook(resources))
     say("Outputs that Pulumi lists with a minus are still there: `pulumi stack output`");
   return code;
 }
 
-async function finishAfterPulumi({ prepared, stack, spec, plan, resources, extraArgs, mayRecreate }: Run) {
+function reportPostponed({ plan, skippedHosts }: Run, isApplied: boolean): void {
+  const down = plan.hosts.filter((host) => skippedHosts.some(({ provider }) => provider === nameOnHost("host", host)));
+  const names = down.map(({ name }) => name!);
+  if (names.length > 0) say(describePostponed(plan, names, isApplied));
+}
+
+async function finishAfterPulumi(run: Run): Promise<number> {
+  const { prepared, stack, spec, plan, resources, extraArgs } = run;
   await pruneEtcdMembers(plan);
   const after = (await readStackState(prepared, stack)).resources;
   if (extraArgs.length === 0) saveInputHash(stack, hashInputs(spec, after));
   // Pulumi runs the post-deploy hook only after an edit or drift, but every `up` has to verify the cluster.
   const hookBefore = findPostDeployHook(resources);
   const hookHasRun = hookBefore === undefined || hookBefore.modified !== findPostDeployHook(after)?.modified;
-  return hookHasRun ? 0 : reconcileAndVerify(await appliedCluster(prepared, stack), mayRecreate);
+  return hookHasRun ? 0 : reconcileAndVerify(run, await appliedCluster(prepared, stack));
 }
 
 /** Removes the etcd members of hosts that are no longer declared. This has to wait until Pulumi has deleted their containers. */
@@ -230,9 +293,10 @@ const pruneEtcdMembers = (plan: ClusterPlan): Promise<void> =>
   });
 
 /** Does the work of the post-deploy hook when Pulumi has not run it. */
-async function reconcileAndVerify({ plan, secrets, image }: AppliedCluster, recreateLost: boolean): Promise<number> {
+async function reconcileAndVerify(run: Run, { plan, secrets, image }: AppliedCluster): Promise<number> {
   await using connections = new Connections();
-  const report = await reconcileCluster(plan, secrets, image, connections, recreateLost);
+  const report = await reconcileCluster(plan, secrets, image, connections, run.mayRecreate);
   process.stdout.write(`${renderReport(report)}\n`);
+  if (!report.ok && run.extraArgs.length === 0) reportPostponed(run, true);
   return report.ok ? 0 : 1;
 }

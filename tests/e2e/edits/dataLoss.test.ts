@@ -38,6 +38,16 @@ test("a trigger that rejects every login does not hide unlogged tables from the 
   await cluster.sql(primary, "drop event trigger refuse", "app");
 });
 
+test("a database that cannot be read stops the edit, and nothing advises to accept a loss", async () => {
+  const primary = await cluster.primary();
+  await cluster.sql(primary, "alter database app set session_preload_libraries = missing");
+  const { exitCode, stderr } = await cluster.try("up", "--yes");
+  await cluster.sql(primary, "alter database app reset session_preload_libraries");
+  expect(stderr).toMatch(/Cannot check whether this edit loses data: .*could not access file "missing"/s);
+  expect(stderr).not.toContain("--allow-data-loss");
+  expect([exitCode, await rows()]).toEqual([1, 1000]);
+});
+
 test("replacing the primary's container empties unlogged tables: the preview says so, and up refuses or asks", async () => {
   cluster.configure({ resources: { shmSize: "128MB" } });
   const { stdout } = await cluster.run("preview");
@@ -64,7 +74,10 @@ test("a primary that is no longer declared is switched over once its losses are 
   // The remaining node's container is replaced, and meanwhile the node to be removed is the primary again.
   cluster.configure({ nodes: [{ name: primary === "pg-1" ? "pg-2" : "pg-1" }], resources: { shmSize: "96MB" } });
   expect((await cluster.try("up", "--yes")).stderr).toMatch(/slots of app .*cdc/);
-  expect(await cluster.primary().catch(() => primary)).toBe(primary);
+  const declined = onTerminal(cluster, "n", "up", "--allow-data-loss");
+  expect(declined.stdout).toMatch(/the container is removed.*slots of app .*A switchover from .*Continue\?/s);
+  expect(declined.status).toBe(1);
+  expect(await cluster.primary(["pg-1", "pg-2"])).toBe(primary);
   await cluster.up("--allow-data-loss");
   expect(await rows()).toBe(1000);
 });

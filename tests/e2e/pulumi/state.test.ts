@@ -10,11 +10,11 @@ import {
   writeFileSync,
 } from "node:fs";
 import { hostname } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
 import { projectDir } from "../../../src/util/project.ts";
-import { startCluster, type TestCluster } from "../../support/cluster.ts";
+import { freePorts, startCluster, type TestCluster } from "../../support/cluster.ts";
 import { environmentOfCopy } from "../../support/environment.ts";
 import { requireRoot } from "../../support/hosts.ts";
 import { MockEngine } from "../../support/mockEngine.ts";
@@ -38,7 +38,10 @@ function from(directory: string, before: readonly string[], args: readonly strin
 }
 
 test("every command refuses another Engine, and changes nothing there or here", async () => {
-  await using engine = await MockEngine.start({ "GET /info": { ID: "ANOTHER", Name: "laptop" } });
+  await using engine = await MockEngine.start({
+    "GET /info": { ID: "ANOTHER", Name: "laptop" },
+    "GET /volumes": { Volumes: [] },
+  });
   vi.stubEnv("DOCKER_HOST", engine.host);
   for (const [verb, ...options] of [
     ["status"],
@@ -113,6 +116,39 @@ test("a truncated state file is named, and the printed command recovers the stat
   await cluster.up();
   expect(await cluster.connectionString()).toBe(login);
   expect((await cluster.run("preview")).stdout).toMatch(unchanged);
+});
+
+/** Runs a shell command with the environment for plain Pulumi. */
+const withPulumi = (line: string) =>
+  cluster.paste(`eval "$(node src/cli/main.ts env --stack ${cluster.name})" && ${line}`);
+
+test("plain Pulumi stops if the program cannot read the state", async () => {
+  const up = `"$cli" up --yes --skip-preview --stack ${cluster.name}`;
+  const withoutCli = `cli=$(command -v pulumi) && PATH='${dirname(process.execPath)}':/usr/bin:/bin ${up}`;
+  await expect(withPulumi(withoutCli)).rejects.toThrow(/Pulumi's state cannot be read: .*With `pulumi` in PATH/s);
+});
+
+test("an inline program stops if only `envVars` has its backend, and works after the printed remedy", async () => {
+  const program = `import { LocalWorkspace } from "@pulumi/pulumi/automation/index.js";
+import { PostgresCluster } from "./components/postgresCluster.ts";
+const args = { mode: "async", port: ${await freePorts()}, nodes: [{ name: "pg-1" }] };
+const program = async () => ({ verification: new PostgresCluster("db", args).verification });
+const envVars = { PULUMI_BACKEND_URL: "file://${cluster.directory}/inline", PULUMI_CONFIG_PASSPHRASE: "inline" };
+const stack = await LocalWorkspace.createOrSelectStack({ projectName: "shop", stackName: "${cluster.name}", program }, { envVars });
+await stack.preview({ onOutput: (text) => process.stdout.write(text) });`;
+  mkdirSync(join(cluster.directory, "inline"));
+  writeFileSync(join(cluster.directory, "inline.mjs"), program);
+  const remedy = "set PULUMI_BACKEND_URL and the backend's credentials in your own process";
+  await expect(withPulumi("node inline.mjs")).rejects.toThrow(remedy);
+  expect(await withPulumi('PULUMI_BACKEND_URL="file://$PWD/inline" node inline.mjs')).toMatch(/\d+ to create/);
+});
+
+test("plain Pulumi refuses a harmful edit although the cluster has lost its record", async () => {
+  await cluster.shell("arbiter", "mv /var/lib/etcd/cluster.json /var/lib/etcd/away.json");
+  cluster.configure({ parameters: { shared_buffers: "3GB" } });
+  await expect(cluster.pulumi("up", "--yes", "--skip-preview")).rejects.toThrow("shared_buffers of 3GB need at least");
+  cluster.configure({ parameters: undefined });
+  await cluster.shell("arbiter", "mv /var/lib/etcd/away.json /var/lib/etcd/cluster.json");
 });
 
 test("after a refresh by Pulumi, commands read its state", async () => {

@@ -38,3 +38,7 @@ test.each([
 ])("a cluster is not refused where %s", async (_case, recorded, responses) => {
   expect(await refusal(recorded, responses)).toBeUndefined();
 });
+
+test("an Engine that does not identify itself is not taken for the cluster's", async () => {
+  expect(await refusal("OTHER:ONE (server)", { "GET /info": [500, { message: "busy" }] })).toContain("does not answer");
+});

@@ -1,0 +1,28 @@
+import type { Guards } from "../../cluster/guard.ts";
+import { allowListGuards } from "../../features/allowList/preflight.ts";
+import { backupGuards } from "../../features/backups/preflight.ts";
+import { databaseGuards } from "../../features/databases/preflight.ts";
+import { siteGuards } from "../../features/sites/preflight.ts";
+import { tuningGuards } from "../../features/tuning/preflight.ts";
+import { lossGuards } from "../../reconcile/losses.ts";
+import { clusterGuards, declarationGuards } from "../../reconcile/refusals.ts";
+import { previewGuards } from "./previewGuards.ts";
+import { hostGuards, stateGuards } from "./targetGuards.ts";
+
+/**
+ * Every guard of `up`, `preview` and plain Pulumi. The user sees the first that does not pass. Losses come last, so
+ * that nobody accepts them for an edit that is refused anyway.
+ */
+export const guards: readonly Guards[] = [
+  backupGuards,
+  declarationGuards,
+  hostGuards,
+  stateGuards,
+  allowListGuards,
+  tuningGuards,
+  siteGuards,
+  databaseGuards,
+  clusterGuards,
+  previewGuards,
+  lossGuards,
+];
