@@ -1,8 +1,10 @@
 import type * as docker from "@pulumi/docker";
 import * as pulumi from "@pulumi/pulumi";
-import { anyHostHasNodeContainers, hasNodeContainers } from "../src/docker/clusterContainers.ts";
+import { anyHostHasNodeContainers, findUnreachableHosts, hasNodeContainers } from "../src/docker/clusterContainers.ts";
+import { withDockerHost } from "../src/docker/engine.ts";
 import { isMultiHost } from "../src/model/addresses.ts";
 import { containersWithRole } from "../src/model/clusterPlan.ts";
+import { awaitEtcd } from "../src/reconcile/awaitEtcd.ts";
 import type { ClusterContext } from "./context.ts";
 import { createContainer, type Infrastructure } from "./createContainer.ts";
 import { runHook } from "./hook.ts";
@@ -14,8 +16,8 @@ export const createArbiters = (cluster: ClusterContext, infrastructure: Infrastr
   containersWithRole(cluster.plan, "arbiter").map((arbiter) => createContainer(cluster, infrastructure, arbiter));
 
 /**
- * Creates the PostgreSQL nodes. In an existing cluster they form a chain for rolling updates: the first node waits for the
- * arbiters, and each further one until its predecessor has rejoined. In a new cluster, all start at once.
+ * Creates the PostgreSQL nodes. In an existing cluster they form a chain for rolling updates: the first node waits for
+ * etcd, and each further one until its predecessor has rejoined. In a new cluster, all start at once.
  */
 export function createNodes(
   cluster: ClusterContext,
@@ -28,7 +30,9 @@ export function createNodes(
     : cluster.dockerHost.apply((address) => hasNodeContainers(plan.stack, address).catch(abort));
   const ifRolling = (resources: readonly pulumi.Resource[]) => exists.apply((yes) => (yes ? [...resources] : []));
   const containers: docker.Container[] = [];
-  let after = ifRolling(arbiters);
+  let after = exists.apply((yes) =>
+    yes ? onceEtcdIsHealthy(cluster, arbiters) : pulumi.output<pulumi.Resource[]>([]),
+  );
   for (const [index, node] of plan.nodes.entries()) {
     const container = createContainer(cluster, infrastructure, node, after);
     containers.push(container);
@@ -46,4 +50,20 @@ export function createNodes(
     after = ifRolling([runHook(`${prefix}${node.name}-joined`, hook, { ...childOptions, dependsOn: [container] })]);
   }
   return containers;
+}
+
+/** Resolves to the arbiters. Not a hook: `up --target` would refuse to create one in an existing stack. */
+function onceEtcdIsHealthy(
+  { plan, dockerHost }: ClusterContext,
+  arbiters: readonly pulumi.Resource[],
+): pulumi.Output<pulumi.Resource[]> {
+  if (pulumi.runtime.isDryRun()) return pulumi.output([...arbiters]);
+  const unreachableHosts = findUnreachableHosts(plan);
+  const say = (line: string) => void pulumi.log.info(line);
+  // A URN is known once Pulumi has created, replaced or skipped its resource.
+  const deployed = pulumi.all(arbiters.map(({ urn }) => urn));
+  return pulumi.all([dockerHost, deployed]).apply(async ([address]) => {
+    await withDockerHost(address, async () => awaitEtcd(plan, await unreachableHosts, say)).catch(abort);
+    return [...arbiters];
+  });
 }

@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { Witness } from "../../../src/operations/drill/witness.ts";
 import { startCluster } from "../../support/cluster.ts";
 import { fillBuildCache, rollOut } from "../../support/rollOut.ts";
+import { until } from "../../support/until.ts";
 
 test("newer packages reach the standbys first, with one switchover and without a lost row", async () => {
   const names = ["pg-1", "pg-2"];
@@ -53,4 +54,34 @@ test("a rolling update stops while an updated node is not streaming", async () =
   expect(stderr).toContain(`${standby} has the new image, but is not streaming from the primary`);
   expect(exitCode).toBe(1);
   expect((await cluster.container(primary).inspect())!.Id).toBe(Id);
+});
+
+test("a rolling update stops no node until the new etcd is healthy", async () => {
+  const nodes = [{ name: "pg-1" }, { name: "pg-2" }];
+  await using cluster = await startCluster("async", { nodes, backups: { enabled: false } });
+  await cluster.run("switchover", "--to", "pg-2");
+  const [arbiter, standby] = [cluster.container("arbiter"), cluster.container("pg-1")];
+  const [oldArbiter, oldStandby] = [(await arbiter.inspect())!.Id, (await standby.inspect())!.Id];
+  const options = { timeout: 240_000, interval: 20, onTimeout: () => new Error("the update did not get that far") };
+  const isReplaced = async () => {
+    const info = await arbiter.inspect();
+    return (info?.State.Running && info.Id !== oldArbiter) || undefined;
+  };
+  const paused = until(isReplaced, options).then(() => arbiter.handle.pause());
+  const outlastRetryTimeout = async () => {
+    await paused;
+    const since = Math.floor(Date.now() / 1000);
+    const isFailsafe = async () =>
+      /failsafe mode is enabled/.exec(await cluster.container("pg-2").logSince(since))?.[0];
+    await until(isFailsafe, { ...options, interval: 500 });
+    expect(await standby.inspect()).toMatchObject({ Id: oldStandby, State: { Running: true } });
+    expect(await cluster.primary()).toBe("pg-2");
+    await arbiter.handle.unpause();
+  };
+
+  cluster.configure({ resources: { shmSize: "128MB" } });
+  const args = ["--yes", "--", "--replace", "**::arbiter"];
+  const { exitCode, stdout } = await cluster.disturb("Waiting for etcd", outlastRetryTimeout, "up", ...args);
+  expect(exitCode, stdout).toBe(0);
+  expect((await standby.inspect())!.Id).not.toBe(oldStandby);
 });
