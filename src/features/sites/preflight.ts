@@ -4,6 +4,7 @@ import {
   pass,
   refuse,
   refuseIf,
+  refuseIfThrows,
   repairFirst,
   unknown,
   type Verdict,
@@ -14,9 +15,19 @@ import type { Changes, Cost } from "../../model/change.ts";
 import type { ClusterPlan } from "../../model/clusterPlan.ts";
 import { hasTwoSites, siteOf } from "../../model/sites.ts";
 import { commandLine } from "../../util/commandLine.ts";
+import { refuseEmptyPrimarySite } from "./emptySite.ts";
 import { maxSilenceSeconds, readSiteReports } from "./reports.ts";
 
 export const siteGuards: Guards = {
+  target: [
+    {
+      subject: "whether the primary site has data",
+      async check({ plan, record }) {
+        const running = (await record)?.plan ?? plan;
+        return refuseIfThrows(() => refuseEmptyPrimarySite(running));
+      },
+    },
+  ],
   edit: [
     editGuard("whether the remaining site is primary", ({ applied, plan }) => checkSiteRemoval(applied.plan, plan)),
     editGuard("the link between the sites", async ({ applied, plan, changes, image }) =>
@@ -45,7 +56,7 @@ const rollingCosts: readonly Cost[] = ["replace", "restart", "restartTwice", "pr
 
 /**
  * Returns a refusal if an edit restarts nodes while the link is broken: each restart would wait for the standby site to stream. An edit
- * of addresses or ports passes, because it may be the repair.
+ * of addresses or ports passes, because it may be the repair. So does any edit while a site's nodes are down.
  */
 async function checkSiteLink(
   applied: ClusterPlan,

@@ -5,10 +5,12 @@ import { certificatesToRenew } from "../../cluster/pki/certificates.ts";
 import { isFormat0 } from "../../compat/format0.ts";
 import { takeOver } from "../../compat/takeOver.ts";
 import { findReachableEngines } from "../../docker/clusterContainers.ts";
+import { examineDeployments } from "../../health/checks/deployment.ts";
 import { renderReport } from "../../health/report.ts";
 import { nameOnHost } from "../../model/addresses.ts";
 import type { Change, Declared } from "../../model/change.ts";
 import type { ClusterPlan } from "../../model/clusterPlan.ts";
+import { readDeployments } from "../../observe/deployment.ts";
 import { renderChanges } from "../../plan/changes/review.ts";
 import { planCluster } from "../../plan/planCluster.ts";
 import { loadSpecFromFile } from "../../plan/stackFile/fromFile.ts";
@@ -177,11 +179,18 @@ async function restartAndCheckUnchanged(run: Run): Promise<AppliedCluster | unde
   const restarting = restartContainers(plan, new Set(resources.map(({ urn }) => resourceNameOf(urn))), say);
   const maySkipPulumi = recoveryArgs.length + extraArgs.length === 0 && isUnchanged(stack, hashInputs(spec, resources));
   // In parallel, because exporting the state takes Pulumi's CLI most of a second.
-  const [allRunning, applied] = await Promise.all([
-    restarting,
+  const [isIntact, applied] = await Promise.all([
+    restarting.then((allRunning) => allRunning && maySkipPulumi && hasCurrentFiles(run)),
     maySkipPulumi ? appliedCluster(prepared, stack) : undefined,
   ]);
-  return allRunning ? applied : undefined;
+  return isIntact ? applied : undefined;
+}
+
+/** Whether each reachable host is known to have intact, current config files. Only Pulumi's hooks can write them. */
+async function hasCurrentFiles({ plan, skippedHosts }: Run): Promise<boolean> {
+  const deployments = await readDeployments(plan);
+  const unread = Object.values(deployments).filter((each) => "noAnswer" in each);
+  return unread.length <= skippedHosts.length && examineDeployments({ plan, containers: {}, deployments }).length === 0;
 }
 
 async function finishWithoutPulumi(run: Run, applied: AppliedCluster): Promise<number> {
