@@ -148,6 +148,8 @@ function describeWrongPassphrase(stack: string, { source }: Passphrase): string 
     "If you have that one, set PULUMI_CONFIG_PASSPHRASE, or PULUMI_CONFIG_PASSPHRASE_FILE to a file that contains it. The",
     "checkout that created the stack keeps its own in .postgres-cluster/passphrase.",
     ...lostStateAdvice(stack),
+    "Before `destroy --forget`, save `backupPassphrase`, without which encrypted backups cannot be restored:",
+    "see docs/reference/toolchain.md#recover-from-a-lost-state-or-passphrase",
   ].join("\n");
 }
 

@@ -88,7 +88,7 @@ test("status explains why it cannot connect from a separate network namespace", 
   const { status, printed } = from(cluster.directory, ["unshare", "--net", ...withLoopback], ["status"]);
   expect(status).toBe(2);
   expect(printed).toMatch(
-    /runs in a separate network namespace, and cannot reach the Docker host's 127.0.0.1: run it on the host/,
+    /runs in a separate network namespace, and cannot reach the Docker host's 127.0.0.1\n.*What to do: run it on the host/,
   );
 });
 
