@@ -1,6 +1,6 @@
 import pg from "pg";
 import { expect, test } from "vitest";
-import { startCluster } from "../../support/cluster.ts";
+import { startCluster, TestCluster } from "../../support/cluster.ts";
 import { follow } from "../../support/remedies.ts";
 import { until } from "../../support/until.ts";
 
@@ -63,4 +63,13 @@ test("lost data is never replaced by an empty database", async () => {
   await expect(cluster.pulumi("up", "--yes", "--skip-preview")).rejects.toThrow("The data of pg-1 is gone");
   await cluster.run("destroy", "--delete-data", "--yes");
   await cluster.up();
+});
+
+test("buffers that exceed the host's memory are refused alike by `preview`, `up` and plain Pulumi", async () => {
+  await using cluster = await TestCluster.create({ mode: "async", tuning: "auto", resources: { memory: "1000GB" } });
+  const refusal = /add up to 750GB, but the Docker host has \d+[MG]B/;
+  await expect(cluster.run("preview")).rejects.toThrow(refusal);
+  await expect(cluster.up()).rejects.toThrow(refusal);
+  await expect(cluster.pulumi("up", "--yes", "--skip-preview")).rejects.toThrow(refusal);
+  expect(await cluster.container("pg-1").inspect()).toBeUndefined();
 });
