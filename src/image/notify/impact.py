@@ -32,11 +32,12 @@ BACKUP_FAULTS = {
 BACKUP_DOUBTS = ("PostgresBackupLate", "PostgresBackupUnproven", "backup caveat", "primary unknown", "split brain")
 
 
-def client_impact(found: Sequence[Fault], config: Config) -> str:
-    if outages := phrases(OUTAGES, found):
-        return outages[0]
-    limitations = phrases(LIMITATIONS, found)
+def client_impact(found: Sequence[Fault], config: Config, notifier: str) -> str:
     silent_hosts = {each.instance for each in found if each.kind == "host"}
+    if outages := phrases(OUTAGES, found):
+        # In a network partition, the other side may have a primary and serve its clients.
+        return f"{outages[0]}, as seen from host {host_of(notifier, config)}" if silent_hosts else outages[0]
+    limitations = phrases(LIMITATIONS, found)
     for name, role in config.get("roles", {}).items():
         is_subscriber = role == "node" and name not in [*config["nodes"], *config.get("planned", [])]
         is_lost = name in unusable(found) or host_of(name, config) in silent_hosts

@@ -67,7 +67,7 @@ def message_of(config: Config, lasting: Sequence[Fault], found: Sequence[Fault],
     cluster, health = config["cluster"], health_of(lasting)
     worst_first = sorted(lasting, key=lambda each: -SEVERITY.index(each.health))
     reasons = list(dict.fromkeys(each.text for each in worst_first))
-    clients, recovery = client_impact(found, config), recovery_impact(found, config, NAME)
+    clients, recovery = client_impact(found, config, NAME), recovery_impact(found, config, NAME)
     causes = root_causes(worst_first, found, config)
     if causes:
         lines = [f"{cluster} is {health}: {clients}.", f"{recovery[0].upper()}{recovery[1:]}."]

@@ -103,5 +103,7 @@ test("a dead host is the cause, rather than each of its containers", () => {
     recovery: expect.stringContaining("the backup service is unavailable"),
     causes: [{ text: "host b (192.0.2.2) does not answer", consequences: { length: 3 } }],
   });
+  const isolated = { "pg-1": healthyByRole.node!, "pg-2": "", "arbiter-b": "", "pg-3": "", "arbiter-c": "" };
+  expect(messageOf(isolated, spread).clients).toBe("clients cannot write, as seen from host a");
   expect(messageOf({ "pg-2": "" }, spread).causes).toMatchObject([{ text: "pg-2 does not answer" }]);
 });
