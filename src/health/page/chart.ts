@@ -1,6 +1,6 @@
 import { type Content, type Html, html } from "./html.ts";
 
-/** What browser/timeChart.js draws. Times are in seconds: since the epoch, or since the start if `clock` is `elapsed`. */
+/** What browser/timeChart.js draws. Times are in seconds since the epoch (`utc`) or the start (`elapsed`). */
 export interface Chart {
   readonly title: string;
   readonly clock: "utc" | "elapsed";

@@ -6,7 +6,7 @@ import { type Content, Html, html } from "./html.ts";
 /** A page that contains its scripts and styles, so that it needs no network and also works as a file. */
 export interface Page {
   readonly text: string;
-  /** The Content Security Policy, which is also in the page. It allows only those scripts and styles, by their hashes. */
+  /** The Content Security Policy, also set in the page. It allows only those scripts and styles, by their hashes. */
   readonly policy: string;
 }
 

@@ -27,8 +27,8 @@ export async function readSnapshot(plan: ClusterPlan, connections: Connections):
 /** Empty for a node that does not respond, which the status reports. */
 async function readHistory(plan: ClusterPlan, node: string): Promise<HistorySample[]> {
   const text = await fetchInContainer(plan, node, "8008/hour").catch(noAnswer);
-  // A timeout may cut the response short, and a Patroni without this endpoint answers with an object.
-  return typeof text === "string" && text.trimEnd().endsWith("]") ? JSON.parse(text) : [];
+  // A Patroni without this endpoint answers with an object.
+  return typeof text === "string" && text.startsWith("[") ? JSON.parse(text) : [];
 }
 
 const slotsQuery = {

@@ -1,12 +1,18 @@
+import { execFileSync } from "node:child_process";
 import { once } from "node:events";
+import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import type { BrowserContextOptions } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { renderErrorPage, renderStatusPage } from "../../../src/health/page/statusPage.ts";
 import { drillPage } from "../../../src/operations/drill/reportPage.ts";
+import { projectDir } from "../../../src/util/project.ts";
 import { type Browser, startBrowser } from "../../support/browser.ts";
-import { exampleDrill, exampleSnapshot, withStoppedStandby } from "../../support/pageExamples.ts";
+import { pack } from "../../support/pack.ts";
+import { exampleDrill, exampleSnapshot, now, withStoppedStandby } from "../../support/pageExamples.ts";
 
 // The pages in Chromium, with example data. e2e/tuning opens the status page of a running cluster.
 
@@ -100,6 +106,15 @@ test("the page follows the cluster, and is unknown while it gets no status", asy
   expect(errors).toEqual([]);
 });
 
+test("a refresh keeps the scroll position", async () => {
+  const { page, served } = await open(healthy, { viewport: { width: 360, height: 600 } });
+  const position = await page.evaluate("scrollTo(0, document.body.scrollHeight), scrollY");
+  served.text = renderStatusPage({ ...exampleSnapshot("quorum"), at: now + 10_000 }).text;
+  await page.clock.fastForward(10_000);
+  await page.getByText("as of 10:00:10").waitFor();
+  expect(await page.evaluate("scrollY")).toBe(position);
+});
+
 test.each(["hangs", "has ended"])("the page does not stay healthy when its server %s", async (fault) => {
   const { page, served, stop } = await open(healthy);
   served.text = undefined;
@@ -113,4 +128,15 @@ test("a script that is not the page's own does not run", async () => {
   const { page, errors } = await open(healthy.replace("<main>", "<main><script>document.title = 1</script>"));
   expect(await page.title()).toBe("quorum: healthy");
   expect(errors).toEqual([expect.stringContaining("Content Security Policy")]);
+});
+
+test("the packed package renders the same page, with its scripts and styles", async () => {
+  const folder = mkdtempSync(join(tmpdir(), "postgres-cluster-packed-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  execFileSync("tar", ["-xf", await pack(folder), "-C", folder]);
+  symlinkSync(join(projectDir, "node_modules"), join(folder, "node_modules"));
+  const script = `const { renderStatusPage } = await import("./package/dist/src/health/page/statusPage.js");
+    process.stdout.write(renderStatusPage(JSON.parse(fs.readFileSync(0))).text);`;
+  const input = JSON.stringify(exampleSnapshot("quorum"));
+  expect(execFileSync(process.execPath, ["--eval", script], { cwd: folder, input, encoding: "utf8" })).toBe(healthy);
 });

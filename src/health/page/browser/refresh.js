@@ -9,7 +9,7 @@ const timeoutMs = 180_000;
 const find = (selector, parent = document) => /** @type {HTMLElement} */ (parent.querySelector(selector));
 
 const main = find("main");
-/** The markup of each part as it was served. An unchanged part is left alone, so that a selected command stays selected. */
+/** The markup of each part as it was served. An unchanged part is left alone, so that text in it stays selected. */
 let served = [...main.children].map((part) => part.outerHTML);
 let refreshedAt = Date.now();
 
@@ -24,7 +24,8 @@ function show(page) {
     else if (markup[index] !== served[index]) replace(old, part);
   }
   for (const part of before.slice(after.length)) part.remove();
-  if (window.scrollY !== scrollY) window.scrollTo(scrollX, scrollY);
+  // The page is shorter until the new charts have taken their size, in microtasks of their own.
+  queueMicrotask(() => window.scrollY !== scrollY && window.scrollTo(scrollX, scrollY));
   served = markup;
   refreshedAt = Date.now();
   document.title = page.title;

@@ -123,7 +123,10 @@ function dataOf({ from, to, lines }) {
 const add = (parent, className, textContent = "") =>
   parent.appendChild(Object.assign(document.createElement("div"), { className, textContent }));
 
-/** Adds bands and markers. A label that fits in no row is left to its marker's tooltip. @param {uPlot} plot @param {Chart} chart */
+/**
+ * Adds bands and markers. A label that fits in no row is left to its marker's tooltip.
+ * @param {uPlot} plot @param {Chart} chart
+ */
 function annotate(plot, chart) {
   for (const { from, to, tone } of chart.bands ?? []) {
     const [left, right] = [plot.valToPos(from, "x"), plot.valToPos(to, "x")];
