@@ -45,10 +45,14 @@ const clientChecks = ["closed", "lost", "clients", "pool", "locks", "queue", "cr
 
 function describeClients(evidence: Evidence, findings: readonly Finding[]): string {
   const { plan, containers } = evidence;
-  const noticed = findings.find(({ result, check }) => result === "bad" && clientChecks.includes(check));
+  const noticed = findings.find(
+    ({ result, check, breaks }) => result === "bad" && (clientChecks.includes(check) || breaks?.includes("commits")),
+  );
   if (noticed) return `Clients are affected: ${headlineOf(noticed)}`;
   const scope = clientScope(plan);
   if (!primaryOf(evidence, scope)) return "Clients can connect, but the primary could not be inspected";
+  if (findings.some(({ check, ok }) => check === "declared" && !ok))
+    return "Clients can reach the primary, but their roles or databases may not be as declared";
   const unusable = plan.containers
     .filter(({ name, role }) => /^(proxy|pool)/.test(role) && containers[name]?.state !== "running")
     .map(({ name }) => name);

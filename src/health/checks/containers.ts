@@ -28,7 +28,10 @@ export function examineHosts(evidence: Evidence): Finding[] {
     const remedy = `start the host and its Docker Engine; its containers then rejoin by themselves. If the host is permanently lost, see docs/how-to/multiple-hosts.md`;
     const finding = fail("host", unknown.error ?? "the host is unreachable", remedy, name);
     // The loss of a whole site explains its hosts.
-    return breaking(needing(finding, `container ${onHost[0]}`), ...onHost.flatMap((each) => brokenWithout(evidence, each)));
+    return breaking(
+      needing(finding, `container ${onHost[0]}`),
+      ...onHost.flatMap((each) => brokenWithout(evidence, each)),
+    );
   });
 }
 

@@ -1,6 +1,6 @@
-import { type Finding, fail, needing, note, unknown } from "../../model/finding.ts";
+import { breaking, type Finding, fail, needing, note, streamingTo, unknown } from "../../model/finding.ts";
 import { type Alert, alerts, type Unit } from "../../observe/alerts.ts";
-import { type Evidence, restartRemedy, serverOf } from "../../observe/evidence.ts";
+import { type Evidence, restartRemedy, scopeOf, serverOf } from "../../observe/evidence.ts";
 import { exportersOf, type Metric, metricsTimeoutSeconds } from "../../observe/metrics.ts";
 import { logsCommand, superuserPsql } from "../../util/commandLine.ts";
 import { formatBytes, formatSpan } from "../../util/units.ts";
@@ -72,7 +72,9 @@ function toFinding(plan: Evidence["plan"], { node, alert, metric }: Exceeded): F
   };
   const fill = (text: string) => text.replaceAll(/\{(\w+)\}/g, (_, name) => values[name] ?? "?");
   const remedy = alert.remedyFor?.(plan, metric.labels) ?? alert.remedy;
-  return (severity === "info" ? note : fail)(check, fill(alert.says), fill(remedy), node);
+  const finding = (severity === "info" ? note : fail)(check, fill(alert.says), fill(remedy), node);
+  if (alert.name !== "PostgresCommitsWait") return finding;
+  return breaking(needing(finding, ...scopeOf(plan, node).nodes.flatMap(streamingTo)), "commits");
 }
 
 const exceeds = ({ above = Number.POSITIVE_INFINITY, below = Number.NEGATIVE_INFINITY }: Alert, value: number) =>

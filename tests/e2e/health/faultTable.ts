@@ -70,11 +70,12 @@ async function awaitRootCauses(on: Target, faults: readonly Fault[]): Promise<st
     report = stdout + stderr;
     return rootCausesIn(on, report);
   };
-  try {
-    await expect.poll(read, eventually).toEqual(faults.map(({ cause }) => expect.stringMatching(cause)));
-  } finally {
-    if (!report.includes(": healthy")) process.stdout.write(`${report.split("\n\n")[0]}\n`);
-  }
+  await expect
+    .poll(read, eventually)
+    .toEqual(faults.map(({ cause }) => expect.stringMatching(cause)))
+    .catch((cause) => {
+      throw new Error(`\`status\` does not print the expected root causes:\n${report}`, { cause });
+    });
   return report;
 }
 
