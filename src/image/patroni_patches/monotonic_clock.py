@@ -6,15 +6,17 @@ not enough: it stops while the machine is suspended, so a primary would believe 
 
 import math
 import time
+from typing import Any
 
 
 class MonotonicClock:
-    """Follows the system clock when it jumps forward, and ignores jumps back."""
-
-    sleep = staticmethod(time.sleep)
+    """Follows the system clock when it jumps forward, and ignores jumps back. Otherwise it is the module `time`."""
 
     def __init__(self) -> None:
         self.offset = -math.inf  # of the system clock from time.monotonic()
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(time, name)
 
     def time(self) -> float:
         wall, monotonic = time.time(), time.monotonic()

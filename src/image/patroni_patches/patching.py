@@ -44,9 +44,12 @@ def replace(owner: Any, name: str, new: Any) -> None:
 class PatchedTime:
     """Replaces the module `time` in one module of Patroni, and replaces `sleep` for the functions in `sleeps`."""
 
-    def __init__(self, now: Callable[[], float]) -> None:
-        self.time = now
+    def __init__(self, original: Any) -> None:
+        self.original = original
         self.sleeps: dict[str, Callable[[float], None]] = {}
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self.original, name)
 
     def sleep(self, seconds: float) -> None:
         self.sleeps.get(sys._getframe(1).f_code.co_qualname, time.sleep)(seconds)
@@ -60,7 +63,7 @@ def replace_sleep(module: Any, function: str, sleep: Callable[[float], None]) ->
     if calls != 1:
         raise IncompatiblePatroni(f"{describe(module)}.{function} has {calls} calls of time.sleep instead of one")
     if not isinstance(module.time, PatchedTime):
-        replace(module, "time", PatchedTime(module.time.time))
+        replace(module, "time", PatchedTime(module.time))
     module.time.sleeps[function] = sleep
 
 
