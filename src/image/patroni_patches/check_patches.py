@@ -60,10 +60,11 @@ def await_etcd(etcd: subprocess.Popen[bytes]) -> None:
 def start_patroni(path: str) -> None:
     """Applies all patches. Raises any error that would keep a node from starting."""
     import patches
+    from fast_failover import check_sync_condition
     from patroni.__main__ import Patroni, patroni_main
 
-    for method in ("run", "shutdown"):
-        replace(Patroni, method, lambda _: None)
+    replace(Patroni, "run", check_sync_condition)
+    replace(Patroni, "shutdown", lambda _: None)
     patches.apply(lambda _pipe, _command, _environment: None)
     patroni_main(path)
 

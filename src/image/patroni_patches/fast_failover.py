@@ -11,13 +11,14 @@ import socket
 import threading
 import time
 from collections.abc import Callable
+from types import SimpleNamespace
 from typing import Any
 from urllib.parse import urlparse
 
 import fast_failover_rule as rule
 from etcd_gateway import encode
 from leader_keys import Keys, LeaderKeys, hosts_in, write_sync
-from patching import add_endpoint, expect, wrap
+from patching import IncompatiblePatroni, add_endpoint, expect, wrap
 from patroni.api import RestApiHandler
 from patroni.dcs import Leader
 from patroni.exceptions import DCSError
@@ -213,8 +214,7 @@ class FastFailover:
         sync = self.ha.cluster.sync
         if method == "/kv/txn" and not sync.is_empty:
             value = write_sync(rule.Sync(sync.leader, frozenset(sync.voters), sync.quorum))
-            for each in (fields, *(other.get("request_txn", {}) for other in fields.get("failure", []))):
-                add_sync_condition(each, self.keys, str(sync.version), value)
+            add_sync_condition(fields, self.keys, str(sync.version), value)
         return call(method, fields, retry)
 
     def unless_replaced(self, is_healthiest: Callable[[], bool]) -> bool:
@@ -237,10 +237,37 @@ class FastFailover:
 
 
 def add_sync_condition(transaction: dict[str, Any], keys: LeaderKeys, revision: str, value: dict[str, Any]) -> None:
-    compare = transaction.get("compare", [])
-    if [(each["key"], each["target"]) for each in compare] == [(keys.leader, "CREATE")]:
-        compare.append({"key": keys.sync, "target": "MOD", "mod_revision": revision})
-        transaction["success"].append({"request_put": {"key": keys.sync, "value": encode(json.dumps(value))}})
+    """Adds the condition wherever a transaction writes the leader key, unless it requires that this node holds the key
+    already. Raises IncompatiblePatroni for a write that no condition can guard."""
+    for branch in ("success", "failure"):
+        for request in list(transaction.get(branch, [])):
+            if not request.keys() <= {"request_put", "request_txn", "request_range", "request_delete_range"}:
+                raise IncompatiblePatroni(f"unknown request in an etcd transaction: {', '.join(request)}")
+            if "request_txn" in request:
+                add_sync_condition(request["request_txn"], keys, revision, value)
+            put = request.get("request_put", {})
+            if put.get("key") != keys.leader:
+                continue
+            if branch == "failure":
+                raise IncompatiblePatroni("an etcd transaction writes the leader key if its conditions fail")
+            compare = transaction.setdefault("compare", [])
+            holds_key = {"key": keys.leader, "target": "VALUE", "value": put["value"]}
+            is_repeated = any(each["key"] == keys.sync for each in compare)  # Patroni retries with the same objects
+            if holds_key not in compare and not is_repeated:
+                compare.append({"key": keys.sync, "target": "MOD", "mod_revision": revision})
+                transaction["success"].append({"request_put": {"key": keys.sync, "value": encode(json.dumps(value))}})
+
+
+def check_sync_condition(patroni: Any) -> None:
+    """For the image build, whose etcd is its own: takes the leader key as Patroni does, with an outdated /sync and then
+    with the current one. Raises IncompatiblePatroni unless only the second succeeds."""
+    dcs, results = patroni.dcs, []
+    dcs.get_cluster()
+    for sync in [dcs.write_sync_state(leader, ["standby"], 0) for leader in ("previous", "current")]:
+        patroni.ha.cluster = SimpleNamespace(sync=sync)
+        results.append(bool(dcs.attempt_to_acquire_leader()))
+    if results != [False, True]:
+        raise IncompatiblePatroni("taking the leader key does not depend on /sync")
 
 
 def start_fast_failover(patroni: Any) -> None:

@@ -8,7 +8,7 @@ from typing import Any
 from unittest import mock
 
 import fast_failover_rule as rule
-from leader_keys import LeaderKeys, decode, encode, read_keys, write_sync
+from leader_keys import encode, read_keys, write_sync
 from fast_failover_model import SAFEGUARDS, Model
 from fast_failover_rule import Leader, Sync
 
@@ -106,17 +106,6 @@ class Keys(unittest.TestCase):
     def test_where_commits_wait_for_no_standby_there_is_no_rule(self) -> None:
         self.assertEqual(read_keys(self.answer(None, None))[:4], (None, "", None, "0"))
         self.assertIsNone(read_keys(self.answer(("a", "7"), ("{}", "9"))).sync)
-
-    def test_taking_the_leader_key_compares_and_rewrites_sync(self) -> None:
-        keys = mock.Mock(spec=LeaderKeys, leader="L", sync="S")
-        created = {"compare": [{"key": "L", "target": "CREATE", "create_revision": "0"}], "success": [{}]}
-        for _ in range(2):  # Patroni may send it again
-            fast_failover.add_sync_condition(created, keys, "9", {"leader": "a"})
-        self.assertEqual(created["compare"][1:], [{"key": "S", "target": "MOD", "mod_revision": "9"}])
-        self.assertEqual([decode(each["request_put"]["value"]) for each in created["success"][1:]], ['{"leader": "a"}'])
-        other = {"compare": [{"key": "L", "target": "VALUE", "value": "a"}], "success": [{}]}
-        fast_failover.add_sync_condition(other, keys, "9", {})
-        self.assertEqual((len(other["compare"]), len(other["success"])), (1, 1))
 
 
 class Following(unittest.TestCase):
