@@ -21,8 +21,9 @@ import tablespaces
 from files import read_text, write_text
 from programs import NO_TIMEOUTS, execute, run
 from site_topology import topology
-from wal import ARCHIVE_SLOT, MESSAGE_PREFIX, SEGMENT, as_lsn, is_wal_file, newest_timeline, position, segment
+from wal import ARCHIVE_SLOT, MESSAGE_PREFIX, SEGMENT, file_name, is_wal_file, newest_timeline, position, segment
 from wal_directory import FORCED_FAILOVERS, local_history
+from wal_end import is_written
 
 arguments = sys.argv[1:]
 SLOT_FOLDER = f"pg_replslot/{ARCHIVE_SLOT}"
@@ -30,6 +31,7 @@ SLOT_FOLDER = f"pg_replslot/{ARCHIVE_SLOT}"
 RECORD = r"rmgr: \w+ .*? tx: +(?P<xid>\d+), lsn: (?P<lsn>\S+), prev \S+, desc: "
 COMMIT = re.compile(RECORD + r"COMMIT(?:_PREPARED)? .*?(?P<at>\d{4}-\d\d-\d\d [\d:]+\.\d+)")
 OWN_MESSAGE = re.compile(RECORD + f'MESSAGE transactional, prefix "{MESSAGE_PREFIX}";')
+END_OF_WAL = re.compile("error in WAL record at|could not find a valid record after")
 
 
 def main() -> None:
@@ -116,7 +118,7 @@ def find_divergence() -> tuple[int, str] | None:
 
 
 def commits_after(data: str, timeline: int, lsn: str) -> list[datetime.datetime] | None:
-    """The sorted times of the client transactions that this server committed after that point; None if their WAL is gone."""
+    """The sorted times of the client transactions that this server committed after that point; None if their WAL cannot be read."""
     names = sorted(filter(is_wal_file, os.listdir(f"{data}/pg_wal")))
     first = position(lsn) // SEGMENT
     commits, own = {}, set()
@@ -124,12 +126,16 @@ def commits_after(data: str, timeline: int, lsn: str) -> list[datetime.datetime]
         segments = [segment(name) for name in names if int(name[:8], 16) == each]
         if each == timeline and (not segments or segments[0] > first):
             return None
-        if not segments:
+        files = [f"{data}/pg_wal/{file_name(each, number)}" for number in segments if number >= first]
+        written = [path for path in files if is_written(path, 0)]
+        if not written:
             continue
-        start = lsn if each == timeline else as_lsn(max(segments[0], first) * SEGMENT)
-        # pg_waldump exits with an error at the end of the WAL.
-        where = [f"--path={data}/pg_wal", f"--timeline={each}", f"--start={start}"]
-        for line in execute("pg_waldump", *where, "--rmgr=Transaction", "--rmgr=LogicalMessage").stdout.splitlines():
+        # Without file names, pg_waldump takes the segment size from any file, and fails if that one is still empty.
+        where = [*([f"--start={lsn}"] if each == timeline else []), written[0], written[-1]]
+        dump = execute("pg_waldump", "--rmgr=Transaction", "--rmgr=LogicalMessage", *where)
+        if dump.returncode != 0 and not END_OF_WAL.search(dump.stderr):
+            return None
+        for line in dump.stdout.splitlines():
             if message := OWN_MESSAGE.match(line):
                 own.add(message["xid"])
             record = COMMIT.match(line)

@@ -6,6 +6,7 @@ import time
 from collections.abc import Callable
 from typing import Any
 
+from files import read_text, write_text
 from patching import wrap
 from upstream_member import upstream_member
 from wal_directory import FORCED_FAILOVERS
@@ -50,8 +51,10 @@ def record_forced_failover(decide: Callable[..., bool], self: Any) -> bool:
     is_elected = decide(self)
     if is_elected and not self.cluster.failover.leader:
         server = self.state_handler
-        with open(f"{server.data_dir}/{FORCED_FAILOVERS}", "a", encoding="utf-8") as file:
-            file.write(f"{server.get_replica_timeline()}\n")
+        path, timeline = f"{server.data_dir}/{FORCED_FAILOVERS}", server.get_replica_timeline()
+        if timeline is None:  # the next cycle asks again
+            return False
+        write_text(path, f"{read_text(path, absent='')}{timeline}\n")
     return is_elected
 
 

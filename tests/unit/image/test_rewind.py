@@ -26,17 +26,24 @@ def commit(xid: int, at: str) -> str:
 
 
 class CommitsAfter(unittest.TestCase):
-    def found_in(self, *lines: str) -> list[int]:
+    def found_in(self, *lines: str, error: str = "error in WAL record at 0/3000600") -> list[int] | None:
         """Of timeline 2, which has left the first one."""
 
         def dump(command: list[str], **_: Any) -> Any:
-            return subprocess.CompletedProcess(command, 0, "\n".join(lines) if "--timeline=2" in command else "")
+            output = "\n".join(lines) if command[-1].endswith(file_name(2, 3)) else ""
+            return subprocess.CompletedProcess(command, 1, output, error)
 
         with tempfile.TemporaryDirectory() as data, mock.patch("subprocess.run", dump):
             os.mkdir(f"{data}/pg_wal")
-            for name in ("000000010000000000000003", "000000020000000000000003"):
-                open(f"{data}/pg_wal/{name}", "w", encoding="utf-8").close()
-            return [each.microsecond for each in rewind.commits_after(data, 1, "0/3000200") or []]
+            for name in (file_name(1, 3), file_name(2, 3), file_name(2, 4)):  # the last one is recycled
+                with open(f"{data}/pg_wal/{name}", "wb") as file:
+                    file.write(bytes(8) + (0x3000000).to_bytes(8, sys.byteorder))
+            commits = rewind.commits_after(data, 1, "0/3000200")
+            return None if commits is None else [each.microsecond for each in commits]
+
+    def test_wal_that_cannot_be_read_is_not_taken_for_wal_without_commits(self) -> None:
+        self.assertEqual(self.found_in(), [])
+        self.assertIsNone(self.found_in(error="could not read from file: Input/output error"))
 
     def test_a_timeline_begins_with_a_copy_of_what_came_before(self) -> None:
         self.assertEqual(self.found_in(commit(7, "0/3000100"), commit(8, "0/3000300")), [8])
