@@ -2,6 +2,8 @@
 
 import json
 import logging
+import sys
+import time
 import unittest
 from typing import Any
 from unittest import mock
@@ -29,10 +31,10 @@ def setUpModule() -> None:
 class Votes(unittest.TestCase):
     member = Member(1, "pg-2", None, {"api_url": "https://pg-2.cluster.internal:8008/patroni"})
 
-    def fetch(self, name: str = "pg-2", replays: bool = False, synchronous: bool = True) -> Any:
+    def fetch(self, name: str = "pg-2", replays: bool = False, synchronous: bool = True, **tags: str) -> Any:
         answer = {"role": "replica", "xlog": {"received_location": 100}, "patroni": {"name": name}, "replays": replays}
         self.ha = mock.Mock(is_synchronous_mode=lambda: synchronous)
-        self.ha.patroni.request.return_value.data = json.dumps(answer).encode()
+        self.ha.patroni.request.return_value.data = json.dumps({**answer, "tags": tags}).encode()
         return Ha.fetch_node_status(self.ha, self.member)
 
     def test_a_standby_votes_with_its_position(self) -> None:
@@ -48,6 +50,10 @@ class Votes(unittest.TestCase):
         self.assertFalse(self.fetch(replays=True).reachable)
         self.assertTrue(self.fetch(replays=True, synchronous=False).reachable)
 
+    def test_a_standby_that_has_lost_wal_has_no_vote_unlike_one_that_only_lags(self) -> None:
+        self.assertFalse(self.fetch(outdated="position").reachable)
+        self.assertTrue(self.fetch(outdated="archive").reachable)
+
     def test_a_server_that_cannot_be_asked_counts_as_replaying(self) -> None:
         cases = (("running", [[(False,)]], False), ("running", psycopg.Error(), True), ("stopped", [], True))
         for state, answers, expected in cases:
@@ -55,6 +61,15 @@ class Votes(unittest.TestCase):
                 handler = mock.Mock(path="/patroni", query=mock.Mock(side_effect=answers))
                 handler.server.patroni.postgresql.state = state
                 self.assertIs(election.report_replaying(lambda *_: {}, handler)["replays"], expected)
+
+
+class Time(unittest.TestCase):
+    def test_patroni_can_use_all_of_the_module_time(self) -> None:
+        modules = [each for name, each in sys.modules.items() if name.startswith("patroni") and hasattr(each, "time")]
+        self.assertIn(etcd3, modules)
+        for module in modules:
+            for name in ("monotonic", "time_ns", "strftime"):
+                self.assertIs(getattr(module.time, name), getattr(time, name), module)
 
 
 class Addresses(unittest.TestCase):

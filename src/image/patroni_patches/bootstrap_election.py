@@ -14,11 +14,13 @@ commits. In quorum mode standbys have them too, and are faster.
 
 import json
 import logging
+import os
 import time
 from collections.abc import Callable
 from typing import Any
 
 from files import read_text
+from outdated_data import OutdatedData
 from patching import wrap
 from patroni import global_config
 from patroni.dcs import Cluster
@@ -46,6 +48,7 @@ def has_history(cluster: Cluster) -> bool:
 class BootstrapElection:
     def __init__(self, patroni: Any) -> None:
         self.patroni = patroni
+        self.data = OutdatedData(patroni)
         self.ha = patroni.ha
         self.name = patroni.postgresql.name
         self.was_leader = False
@@ -58,16 +61,23 @@ class BootstrapElection:
         wrap(ha, "load_cluster_from_dcs", self.load_cluster)
         wrap(ha, "watch", self.watch_faster)
         wrap(ha, "bootstrap", lambda bootstrap: self.reason_to_delay_initdb() or bootstrap())
-        wrap(ha, "is_healthiest_node", lambda decide: decide() if self.is_patronis_decision() else self.has_most_wal())
+        wrap(ha, "is_healthiest_node", self.is_elected)
         wrap(ha, "is_failover_possible", self.is_failover_allowed)
         wrap(self.patroni.dcs, "touch_member", self.touch_member)
+        self.data.apply()
 
     def load_cluster(self, load: Callable[[], None]) -> None:
         was_leader = self.ha.is_leader()
         load()
+        self.data.update()
+        self.data.release_leader_key(load)
         self.was_leader = was_leader
         if has_history(self.ha.cluster):
             self.missing, self.since = [], None
+
+    def is_elected(self, is_healthiest: Callable[[], bool]) -> bool:
+        has_won = is_healthiest() if self.is_patronis_decision() else self.has_most_wal()
+        return has_won and self.data.may_lead()
 
     def watch_faster(self, watch: Callable[[float], bool], timeout: float) -> bool:
         """Wraps `Ha.watch`. Patroni's interval of one second would delay each step of a new cluster."""
@@ -83,9 +93,13 @@ class BootstrapElection:
     def touch_member(self, touch: Callable[[dict[str, Any]], bool], data: dict[str, Any]) -> bool:
         """Publishes whether this node has data, and which nodes it waits for. `patronictl list` shows the latter as a tag."""
         self.has_run = self.has_run or data["state"] == "running"
+        if data.get("replication_state") == "streaming":
+            self.data.ignore_archive()  # the primary has compared its own data
         waits = {"waits_for": ", ".join(self.missing)} if self.missing else {}
         tags = {**data.get("tags", {}), **waits}
-        has_data = not self.patroni.postgresql.data_directory_empty()
+        server = self.patroni.postgresql
+        # Patroni takes a directory that it may not enter for an empty one.
+        has_data = not os.access(os.path.dirname(server.data_dir), os.X_OK) or not server.data_directory_empty()
         return touch({**data, "has_data": has_data, **({"tags": tags} if tags else {})})
 
     def is_patronis_decision(self) -> bool:

@@ -83,11 +83,22 @@ def no_vote_while_replaying(fetch: Callable[[Any, Any], Any], self: Any, member:
     return status.unknown(member) if is_early else status
 
 
+def is_forced_candidate(ha: Any, member: Any) -> bool:
+    """Whether a manual failover names this member, or is about to: `POST /failover` on a node queries that node itself."""
+    request = ha.cluster.failover
+    if request:
+        return not request.leader and request.candidate == member.name
+    return member.name == ha.state_handler.name
+
+
 def ignore_ineligible_node_ahead(fetch: Callable[[Any, Any], Any], self: Any, member: Any) -> Any:
     """In an election, a standby yields to any node with a higher WAL position. But Patroni never promotes a node that is on an earlier
     timeline, or missing from /failsafe, as an old primary is after a second failure. The cluster would stay without a primary, so such a
-    node counts as unreachable: it blocks no election, and has no vote in a quorum."""
+    node counts as unreachable: it blocks no election, and has no vote in a quorum. So does a node that has lost WAL (see
+    `outdated_data`), and with it commits that it has acknowledged."""
     status = fetch(self, member)
+    if status.data.get("tags", {}).get("outdated") == "position" and not is_forced_candidate(self, member):
+        return status.unknown(member)
     if not status.in_recovery or not self.cluster.is_unlocked() or self.cluster.failover:
         return status
     failsafe = self.dcs.failsafe if self.is_failsafe_mode() else None

@@ -170,7 +170,7 @@ def expect_internals(patroni: Any) -> None:
     expect(patroni.dcs, "failsafe", "client_path")
     expect(patroni.dcs._client, "range", "put")
     expect(patroni.ha._rewind, "_postgresql", "trigger_check_diverged_lsn")
-    expect(Cluster.empty().status, "last_lsn")
+    expect(Cluster.empty().status, "last_lsn", "slots")
     expect(patroni.request, "_pool")
     expect(patroni.dcs._client._dns_resolver, "resolve_async")
     server = patroni.postgresql

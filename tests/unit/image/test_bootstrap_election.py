@@ -5,9 +5,8 @@ import unittest
 from types import SimpleNamespace
 from unittest import mock
 
-with mock.patch.dict(
-    sys.modules, {"patroni": mock.MagicMock(), "patroni.dcs": mock.MagicMock()}
-):  # which only the image has
+ABSENT = ("patroni", "patroni.dcs", "patroni.exceptions")  # only the image has them
+with mock.patch.dict(sys.modules, {name: mock.MagicMock() for name in ABSENT}):
     import bootstrap_election
 
 NODES = ["pg-1", "pg-2", "pg-3"]
@@ -18,7 +17,7 @@ class MostWal(unittest.TestCase):
 
     def setUp(self) -> None:
         self.patroni = mock.Mock(config={"scope": "shop"})
-        self.patroni.postgresql.configure_mock(name="pg-2")
+        self.patroni.postgresql.configure_mock(name="pg-2", data_dir="/data")
         self.election = bootstrap_election.BootstrapElection(self.patroni)
         self.now = 100.0
         for target, name, value in (
