@@ -1,6 +1,8 @@
+import { checkMounts, describeOutdated, findOutdated, mayNotLead } from "../cluster/nodes/outdatedData.ts";
 import { describePendingPromotion } from "../cluster/nodes/promotion.ts";
 import { failOverSite } from "../features/sites/failover.ts";
 import { readSiteReports } from "../features/sites/reports.ts";
+import type { ClusterPlan } from "../model/clusterPlan.ts";
 import { hasTwoSites } from "../model/sites.ts";
 import { readServerState } from "../observe/server.ts";
 import { Connections } from "../postgres/connections.ts";
@@ -35,7 +37,8 @@ export async function failover({ stack, to, allowDataLoss, otherSiteNotPromoted 
     ? (await readSiteReports(plan)).flatMap((each) => (each.is_standby ? each.node : []))
     : [];
   const positions = (await readWalPositions(patroni)).filter(({ name }) => !standbySite.includes(name));
-  const best = positions.find(({ name }) => to === undefined || name === to);
+  const newestTimeline = Math.max(...positions.map(({ timeline }) => timeline));
+  const best = positions.find(({ name, timeline }) => (to === undefined ? timeline === newestTimeline : name === to));
   const upCommand = `${commandLine("up")} --stack ${stack}`;
   if (best === undefined) {
     throw new UserError(`${to ? `${to} is not` : "No standby is"} responding: \`${upCommand}\` starts stopped nodes.`);
@@ -45,6 +48,7 @@ export async function failover({ stack, to, allowDataLoss, otherSiteNotPromoted 
   );
   lines[0] = `  ${positions[0]!.name}: has received the most WAL`;
   process.stderr.write(`${lines.join("\n")}\n`);
+  warnOfOutdatedData(plan, positions, standbySite);
   if (!allowDataLoss) {
     throw new UserError(
       `No node is the primary: Patroni promotes only a node that is certain to have every acknowledged commit.
@@ -60,6 +64,16 @@ If they are gone for good, promote ${best.name} and lose the rows that only they
   return 0;
 }
 
+function warnOfOutdatedData(plan: ClusterPlan, nodes: readonly WalPosition[], standbySite: readonly string[]): void {
+  const outdated = findOutdated(nodes).filter(mayNotLead);
+  if (outdated.length === 0) return;
+  const names = outdated.map(({ name }) => name);
+  process.stderr.write(`Warning: ${describeOutdated(outdated)}.\nTo lose nothing, ${checkMounts(plan, names)}.\n`);
+  if (standbySite.length === 0) return;
+  const command = `${commandLine("failover")} --stack ${plan.stack} --to ${standbySite[0]}`;
+  process.stderr.write(`The other site may have newer data: ${command}\n`);
+}
+
 /** Explains why there is no failover while a node holds the leader lock, which does not imply that it accepts writes. */
 async function describeLeader(patroni: Patroni, leader: string, stack: string): Promise<string> {
   await using connections = new Connections();
@@ -70,12 +84,21 @@ async function describeLeader(patroni: Patroni, leader: string, stack: string): 
   return `${leader} is the primary, so no failover is needed. For a planned change: ${commandLine("switchover")} --stack ${stack}`;
 }
 
+interface WalPosition {
+  readonly name: string;
+  readonly lsn: number;
+  readonly timeline: number;
+  readonly tags?: object;
+}
+
 /** The end of the WAL that each responding node has received, in bytes, highest first. */
-async function readWalPositions(patroni: Patroni): Promise<{ name: string; lsn: number }[]> {
+async function readWalPositions(patroni: Patroni): Promise<WalPosition[]> {
   const positions = patroni.scope.nodes.map(async (name) => {
     const response = await patroni.request(name, "GET", "/patroni");
-    const xlog = response && JSON.parse(response.body).xlog;
-    return xlog ? [{ name, lsn: Math.max(xlog.received_location ?? 0, xlog.replayed_location ?? 0) }] : [];
+    const { xlog, timeline, tags } = JSON.parse(response?.body ?? "{}");
+    if (!xlog) return [];
+    const lsn = Math.max(xlog.received_location ?? 0, xlog.replayed_location ?? 0);
+    return [{ name, lsn, timeline: timeline ?? 0, tags }];
   });
   return (await Promise.all(positions)).flat().sort((a, b) => b.lsn - a.lsn);
 }

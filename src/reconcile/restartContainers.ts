@@ -1,4 +1,6 @@
 import type Docker from "dockerode";
+import { describeMissingFolder } from "../cluster/nodes/dataFolder.ts";
+import { repairDataVolume } from "../cluster/nodes/repairDataVolume.ts";
 import { containerOf, engineOf, findPingError, findUnreachableHosts } from "../docker/clusterContainers.ts";
 import { hasStatusCode, ignoreUnreachableHost } from "../docker/container.ts";
 import { describeError } from "../docker/describeError.ts";
@@ -31,6 +33,7 @@ export async function restartContainersOrFail(plan: ClusterPlan, say: (line: str
 /**
  * Repairs what Pulumi's refresh does not see: starts or unpauses each container, and restores its network aliases. Returns false
  * if Pulumi has to recreate containers: some could not be started and were removed, or some of the `recorded` ones are gone.
+ * A node whose disk is not mounted keeps its container, and causes a UserError once the others have been started.
  */
 export async function restartContainers(
   plan: ClusterPlan,
@@ -38,7 +41,11 @@ export async function restartContainers(
   say: (line: string) => void,
 ): Promise<boolean> {
   await stopOnOldAddresses(plan, say);
-  const runningByHost = await Promise.all(plan.hosts.map((host) => restartOnHost(plan, host, recorded, say)));
+  const results = await Promise.allSettled(plan.hosts.map((host) => restartOnHost(plan, host, recorded, say)));
+  const runningByHost = results.map((result) => {
+    if (result.status === "rejected") throw result.reason;
+    return result.value;
+  });
   if (runningByHost.includes(undefined)) return false;
   // Fail early: Pulumi would wait for minutes for nodes that can't reach each other.
   const running = new Set(runningByHost.flatMap((names) => names ?? []));
@@ -121,6 +128,7 @@ async function restartOnHost(
     say(`Host ${host.name} is unreachable and is skipped: ${unreachable}`);
     return [];
   }
+  const unmounted = await repairDataVolumes(plan, host, say);
   const planned = plan.containers.filter((each) => each.host === host.name);
   const inspected = await Promise.all(
     planned.map(async ({ name }) => ({ name, info: await containerOf(plan, name).inspect() })),
@@ -138,12 +146,27 @@ async function restartOnHost(
     return undefined;
   }
   const gone = inspected.filter(({ name, info }) => !info && recorded.has(name)).map(({ name }) => name);
-  for (const each of existing) {
+  for (const each of existing.filter(({ name }) => !unmounted.has(name))) {
     if (!(await startContainer(each, docker.getNetwork(id!), plan.network, say))) gone.push(each.name);
   }
+  if (unmounted.size > 0) throw new UserError([...unmounted.values()].join("\n\n"));
   if (gone.length === 0) return existing.map(({ name }) => name);
   say(`Missing containers: ${gone.join(", ")}.`);
   return undefined;
+}
+
+/** Returns a message for each of the host's nodes whose folder is missing. */
+async function repairDataVolumes(
+  plan: ClusterPlan,
+  host: HostSpec,
+  say: (line: string) => void,
+): Promise<ReadonlyMap<string, string>> {
+  const nodes = plan.nodes.filter((node) => node.host === host.name);
+  const missing = nodes.map(async (node) => {
+    const found = await repairDataVolume(plan.stack, containerOf(plan, node.name), say);
+    return found?.state === "missing" ? [[node.name, describeMissingFolder(node, found.folder)] as const] : [];
+  });
+  return new Map((await Promise.all(missing)).flat());
 }
 
 /** Returns false if the container could not be started, and was removed. */
@@ -169,6 +192,9 @@ async function startContainer(
     await handle.start();
     return true;
   } catch (error) {
+    // A new container would fail alike, and this one starts again once its disk is back.
+    if (describeError(error).includes("failed to mount local volume"))
+      throw new UserError(`${name} can't be started: check that its disk is mounted. ${describeError(error)}`);
     say(`${name} can't be started, so it will be recreated; its data is on volumes. ${describeError(error)}`);
     await handle.remove({ force: true });
     // A failed start can leave a stale network endpoint, which would block the next container of this name.

@@ -1,3 +1,4 @@
+import { dataChecks } from "../cluster/nodes/dataChecks.ts";
 import type { RuntimeFeature } from "../cluster/runtimeFeature.ts";
 import { allowList } from "../features/allowList/runtime.ts";
 import { backups } from "../features/backups/runtime.ts";
@@ -15,6 +16,7 @@ import { upgrade } from "../features/upgrade/runtime.ts";
 
 /** The parts of the features that act on a running cluster, in the order in which `up` calls them. */
 export const runtimeFeatures: readonly RuntimeFeature[] = [
+  dataChecks,
   backups,
   pooling,
   allowList,

@@ -19,6 +19,8 @@ import { say } from "../../util/progress.ts";
 import { formatBytes } from "../../util/units.ts";
 import { until } from "../../util/until.ts";
 import { UserError } from "../../util/userError.ts";
+import { describeDataVolume, readDataVolume } from "./dataVolumeState.ts";
+import { describeOutdated, findOutdated, mayNotLead, type OutdatedNode, outdatedRemedy } from "./outdatedData.ts";
 import { describePendingPromotion } from "./promotion.ts";
 import { switchOver } from "./switchover.ts";
 import { explainLoss } from "./volumes.ts";
@@ -66,6 +68,7 @@ export async function awaitMembers(plan: ClusterPlan, patroni: Patroni): Promise
       if (members.length > 0 && members.every(({ state }) => state === "stopped"))
         await reinitialiseIfEmpty(plan, patroni);
       await failOnFullDisk(patroni, members);
+      await failIfAllOutdated(plan, patroni, members);
       const missing = patroni.scope.nodes.filter(
         (node) => !members.some((each) => each.name === node && isServing(each)),
       );
@@ -142,6 +145,16 @@ async function reinitialiseIfEmpty(plan: ClusterPlan, patroni: Patroni): Promise
   const containers = scope.nodes.map((node) => patroni.container(node));
   const results = await Promise.all(containers.map((each) => each.exec(["test", "-e", paths.data])));
   if (results.some(({ exitCode }) => exitCode === 0)) return;
+  // `test` also fails in a folder that it may not enter, and a container does not see a disk that was mounted later.
+  const volumes = await Promise.all(containers.map((each) => readDataVolume(plan.stack, each)));
+  const doubts = volumes.flatMap((volume, index) =>
+    volume?.state === "empty"
+      ? []
+      : `${scope.nodes[index]}: ${volume ? describeDataVolume(volume) : "it has stopped"}.`,
+  );
+  if (volumes.some((volume) => volume?.state === "present")) return;
+  if (doubts.length > 0)
+    throw new UserError([...doubts, "Check that the nodes' disks are mounted, and run `up` again."].join("\n"));
   if (!logical || scope.name === logical.publisher) {
     throw new UserError(explainLoss(plan, true));
   }
@@ -153,6 +166,35 @@ async function reinitialiseIfEmpty(plan: ClusterPlan, patroni: Patroni): Promise
     await container.run(["backup", "renew", scope.stanza]);
   }
   await first.run(["patronictl", "remove", scope.name], `${scope.name}\nYes I am aware\n`);
+}
+
+async function failIfAllOutdated(plan: ClusterPlan, patroni: Patroni, members: readonly Member[]): Promise<void> {
+  const { nodes } = patroni.scope;
+  if (findOutdated(members).filter(mayNotLead).length < Math.max(nodes.length, members.length)) return;
+  // etcd may still have what a node reported before its restart.
+  const reports = nodes.map(async (name) => {
+    const response = await patroni.request(name, "GET", "/patroni");
+    return { name, tags: response?.status === 200 ? JSON.parse(response.body).tags : undefined };
+  });
+  const outdated = findOutdated(await Promise.all(reports)).filter(mayNotLead);
+  if (outdated.length === nodes.length) throw new UserError(explainOutdated(plan, outdated));
+}
+
+const explainOutdated = (plan: ClusterPlan, nodes: readonly OutdatedNode[]): string =>
+  `There is no primary: ${describeOutdated(nodes)}.\nWhat to do: ${outdatedRemedy(plan, nodes)}`;
+
+/** Explains what is wrong with the nodes' volumes. `clonable`: the nodes whose volume is known to be usable. */
+async function examineVolumes(plan: ClusterPlan, patroni: Patroni, nodes: readonly string[]) {
+  const faults: string[] = [];
+  const clonable: string[] = [];
+  for (const node of nodes) {
+    const container = patroni.container(node);
+    const volume = await readDataVolume(plan.stack, container);
+    if (volume === undefined || volume.state === "empty") continue;
+    if (volume.state !== "present") faults.push(`${node}: ${describeDataVolume(volume)}.`);
+    else if (await readDiskSpace(container, paths.dataVolume)) clonable.push(node);
+  }
+  return { faults, clonable };
 }
 
 /** On a full disk, a server starts and crashes repeatedly, which would look like progress. */
@@ -206,7 +248,12 @@ async function explainStall(
   const waitedFor =
     primary === undefined ? "a primary to be elected" : `${failing.join(", ") || "all nodes"} to join the cluster`;
   const summary = `No progress for ${seconds} s while waiting for ${waitedFor}.`;
-  const clonable = server && disks.length === 0 ? failing.filter((node) => node !== primary) : [];
+  const volumes = await examineVolumes(plan, patroni, failing);
+  const outdated = primary === undefined ? findOutdated(members ?? []).filter(mayNotLead) : [];
+  const causes = [...disks, ...volumes.faults, ...(outdated.length > 0 ? [explainOutdated(plan, outdated)] : [])];
+  // Nothing is known about the server of a node that has not registered.
+  const isStandby = (node: string) => node !== primary && members?.some(({ name }) => name === node);
+  const clonable = server && disks.length === 0 ? volumes.clonable.filter(isStandby) : [];
   const advice = clonable.map(
     (node) =>
       `If the log above shows that ${node} cannot recover, replace its data with a copy from ${primary}: ${recloneCommand(plan, node)}`,
@@ -214,5 +261,5 @@ async function explainStall(
   const logs = [...arbiters, ...nodes].map(
     async ({ line, container }) => `${line}\n${await describeContainerFailure(container)}`,
   );
-  return new UserError([[summary, ...disks].join("\n"), ...(await Promise.all(logs)), ...advice].join("\n\n"));
+  return new UserError([[summary, ...causes].join("\n"), ...(await Promise.all(logs)), ...advice].join("\n\n"));
 }

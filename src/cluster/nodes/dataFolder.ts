@@ -6,11 +6,25 @@ import { labels } from "../../model/labels.ts";
 import { stackLabels } from "../../pulumi/ownership.ts";
 import { shellQuote } from "../../util/commandLine.ts";
 import { UserError } from "../../util/userError.ts";
+import { ignoreMissingFolder } from "./dataVolumeState.ts";
 
 // With `storage.folder`, a node's data volume is bound to a subfolder that has the volume's name. Docker never creates such a
 // subfolder, so a node whose disk is not mounted fails to start instead of starting empty. See ADR 0088.
 
 export const howToMoveData = `add nodes with the new \`storage\`, run \`up\`, and then remove the old nodes: see docs/how-to/storage.md`;
+
+/** A script for root that gives the volume $1 to postgres, with the modes that PostgreSQL requires. */
+export const takeOwnership = `find "$1" ! -user postgres -exec chown -h postgres: {} +
+find "$1" -type d ! -perm -700 -exec chmod u+rwx {} +
+chmod 700 "$1"
+find "$1" -maxdepth 1 -type d -name data -exec chmod 700 {} +`;
+
+const describeNode = ({ name, host }: NodePlan): string => (host ? `${name} on host ${host}` : name);
+
+export const describeMissingFolder = (node: NodePlan, folder: string): string =>
+  `The data of ${describeNode(node)} is missing: ${folder} does not exist. Mount its disk, and run the command again.
+If the disk is lost for good, the node is cloned from another that has the data; if none has, only a restore is left.
+Both need an empty folder: sudo mkdir -p ${shellQuote(folder)}`;
 
 interface Context {
   readonly engine: Docker;
@@ -28,7 +42,7 @@ export async function provideDataVolume(context: Context, node: NodePlan): Promi
   if (folder === undefined) return void (await engine.createVolume({ Name: volume, Labels: stackLabels(stack) }));
   const existing = await engine.getVolume(volume).inspect().catch(ignoreNotFound);
   const current = existing?.Labels?.[labels.folder];
-  const subject = node.host ? `${node.name} on host ${node.host}` : node.name;
+  const subject = describeNode(node);
   if (existing && current !== folder) {
     throw new UserError(
       `The data of ${subject} is in ${current ?? `Docker's volume ${volume}`}, not in ${folder}. Undo that edit. To move the data, ${howToMoveData}`,
@@ -36,12 +50,10 @@ export async function provideDataVolume(context: Context, node: NodePlan): Promi
   }
   if ((await new Container(node.container, engine).inspect())?.State.Status === "running") return;
   const create = existing ? "" : 'mkdir -p "$1"';
-  const takeOwnership = 'find "$1" ! -user postgres -exec chown -h postgres: {} +; chmod 700 "$1"';
   if (!(await runInSubfolder(context, folder, volume, takeOwnership, create))) {
     throw new UserError(
       existing
-        ? `The data of ${subject} is missing: ${folder}/${volume} does not exist. Mount its disk, and run the command again.
-If the disk is lost, create an empty folder there, and the node is cloned again: sudo mkdir -p ${shellQuote(`${folder}/${volume}`)}`
+        ? describeMissingFolder(node, `${folder}/${volume}`)
         : `storage.folder of ${subject} does not exist. Check that its disk is mounted, and create it: sudo mkdir -p ${shellQuote(folder)}`,
     );
   }
@@ -73,10 +85,7 @@ async function runInSubfolder(
   before = "",
 ): Promise<boolean> {
   const options = { stack, purpose: "folder", image, chown: true, existingFolders: { "/folder": folder } };
-  await using job = await JobContainer.start(options, engine).catch((error: Error) => {
-    if (!error.message.includes("bind source path does not exist")) throw error;
-    return undefined;
-  });
+  await using job = await JobContainer.start(options, engine).catch(ignoreMissingFolder);
   if (job === undefined) return false;
   const all = `${before}\n[ -d "$1" ] || exit 0\n${script}\necho done`;
   const { exitCode, stdout, stderr } = await job.container.exec(["sh", "-ec", all, "sh", `/folder/${name}`]);

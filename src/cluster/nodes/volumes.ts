@@ -101,7 +101,17 @@ export async function findNewestNodes(job: JobContainer, nodes: readonly NodePla
   return pickNewestNodes(await surveyVolumes(job), nodes);
 }
 
-export const surveyVolumes = async (job: JobContainer): Promise<Survey> => JSON.parse(await job.run(["survey"]));
+/** Throws a UserError for a volume that postgres may not read, since it may have the newest data. */
+export async function surveyVolumes(job: JobContainer): Promise<Survey> {
+  const survey: Survey = JSON.parse(await job.run(["survey"]));
+  const denied = Object.keys(survey).filter((node) => "denied" in (survey[node] ?? {}));
+  if (denied.length === 0) return survey;
+  const { Mounts, Config } = await job.container.handle.inspect();
+  const mounts = Mounts.filter(({ Destination }) => denied.some((node) => Destination === `/volumes/${node}`));
+  const options = mounts.map(({ Name, Destination }) => `-v ${Name}:${Destination}`).join(" ");
+  throw new UserError(`The user postgres may not read the data of ${denied.join(", ")}. The data is unchanged.
+Correct its owner on that host, and try again: docker run --rm --user root ${options} ${Config.Image} chown -R postgres: /volumes`);
+}
 
 /** Picks each scope's node with the newest data. Throws a UserError if a scope's volumes have different system identifiers. */
 export function pickNewestNodes(survey: Survey, nodes: readonly NodePlan[]): Map<string, string> {
@@ -181,7 +191,9 @@ export function describeDataLoss(stack: string, nodes: readonly NodePlan[], back
       ? `A copy of this machine, such as a snapshot, may have the volumes: restore one of them, and run \`up\` again.`
       : `The data exists only in the backups. To restore it: ${commandLine("restore")} --stack ${stack} --in-place`;
   const newRepository = backups === "backups elsewhere" ? "choose another folder or path in `backups`, and " : "";
-  return `The data of ${nodes.map(({ name }) => name).join(", ")} is gone: ${stack} had a database, and its data volumes are missing or empty (${volumes}).
+  const folders = [...new Set(nodes.flatMap(({ dataFolder }) => dataFolder ?? []))].join(", ");
+  const mount = folders && `Check that the disk with ${folders} is mounted, and run \`up\` again. If it is mounted:\n`;
+  return `${mount}The data of ${nodes.map(({ name }) => name).join(", ")} is gone: ${stack} had a database, and its data volumes are missing or empty (${volumes}).
 ${recovery}
 For an empty database: ${newRepository}${commandLine("destroy")} --stack ${stack} --delete-data && ${commandLine("up")} --stack ${stack}`;
 }

@@ -43,8 +43,12 @@ def survey(node: str) -> dict[str, Any] | None:
     if foreign:
         return foreign
     data = f"{VOLUMES}/{node}/data"
-    if not os.path.exists(f"{data}/global/pg_control"):
+    try:
+        os.stat(f"{data}/global/pg_control")
+    except FileNotFoundError:
         return None
+    except PermissionError:
+        return {"denied": True}
     version = read_text(f"{data}/PG_VERSION").strip()
     if not re.search(rf" {version}\b", run("pg_controldata", "--version")):
         return {"version": version}

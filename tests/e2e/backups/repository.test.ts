@@ -64,7 +64,7 @@ test("another cluster of the same name uses the repository: this cluster does no
   await awaitArchived(cluster);
 });
 
-test("the machine is reverted to a snapshot, but not the repository: archiving continues, and a restore has the current data", async () => {
+test("the machine is reverted to a snapshot, but not the repository: only an operator promotes the old data, and a restore then has the current data", async () => {
   const insert = async (row: string) =>
     cluster.sql(await cluster.primary(), `insert into sales values ('${row}'); select pg_switch_wal()`, "app");
   await cluster.sql(await cluster.primary(), "create table sales (row text)", "app");
@@ -86,6 +86,10 @@ test("the machine is reverted to a snapshot, but not the repository: archiving c
   await Promise.all(all.map(({ handle }) => handle.kill()));
   await job.container.run(["sh", "-ec", "find /disks -mindepth 2 -delete; cp -a /snapshot/. /disks"]);
   await Promise.all(all.map(({ handle }) => handle.start()));
+  const refusal = async () => (await cluster.try("failover")).stderr;
+  await expect.poll(refusal, eventually).toMatch(/the data of pg-., pg-. is older.*but the archive has reached/);
+  expect((await cluster.try("status")).stdout).toContain("check that the disk with Docker's volumes is mounted");
+  await cluster.paste(/npm run failover .* --allow-data-loss/.exec(await refusal())![0]);
   const findPrimary = () => cluster.primary().catch(() => undefined);
   await until(findPrimary, { ...eventually, onTimeout: () => new Error("no node becomes the primary") });
   await insert("present");

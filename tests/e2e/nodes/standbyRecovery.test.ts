@@ -84,7 +84,7 @@ test("a primary that restarts before its failure is noticed keeps the slots of s
   expect(await has(primary, slotOf(first))).toBe(true);
 });
 
-test("a node whose volume belongs to root logs that, and rejoins once postgres owns the volume again", async () => {
+test("a node whose volume belongs to root logs that, and `up` gives the volume back to postgres", async () => {
   const image = (await handle(first).inspect()).Image;
   const volumes = { "/volume": `${cluster.name}-${first}-data` };
   await using root = await JobContainer.start({
@@ -100,7 +100,6 @@ test("a node whose volume belongs to root logs that, and rejoins once postgres o
   await soon("the node logs the wrong owner", async () =>
     (await cluster.container(first).logTail(50)).includes("belongs to uid 0"),
   );
-  await root.run(["chown", "-R", "postgres:", "/volume"]);
   await cluster.up();
 });
 
