@@ -4,7 +4,7 @@ import sys
 import unittest
 from unittest import mock
 
-ABSENT = ("patroni", "patroni.dcs", "patroni.postgresql.sync")  # only the image has them
+ABSENT = ("patroni", "patroni.dcs", "patroni.exceptions", "patroni.postgresql.sync")  # only the image has them
 with mock.patch.dict(sys.modules, {name: mock.MagicMock() for name in ABSENT}):
     import synchronous_standbys
 
