@@ -83,5 +83,9 @@ function describeRecoveryWindow(info: ScopeBackups, now: number): string {
   if (fault && !backups.at(-1)?.proof)
     return "The recovery window is uncertain until a backup passes its restore test.";
   const lastWal = newestWalAt ? ` WAL was last archived ${formatAgo(now, new Date(newestWalAt).toISOString())}.` : "";
+  if (info.isEndUnknown) {
+    const window = `Times from ${formatMinute(restorableSince)} to the end of the WAL archive can be restored.`;
+    return `${window}${lastWal} No primary has confirmed that the archive is complete.`;
+  }
   return `Any point in time since ${formatMinute(restorableSince)} can be restored.${lastWal}`;
 }

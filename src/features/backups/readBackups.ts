@@ -16,6 +16,8 @@ export interface ScopeBackups {
   readonly backups: readonly Backup[];
   /** The start of the point-in-time recovery window; undefined if there is no such window. */
   readonly restorableSince?: number;
+  /** Set if no primary answered at the last scan, so that WAL may be missing after `newestWal`. */
+  readonly isEndUnknown?: true;
   /** The damage that the last verification of the repository found, and the files that are missing now. */
   readonly damage: readonly string[];
   /** The newest file in the WAL archive. */
@@ -90,8 +92,9 @@ export async function readBackups(plan: ClusterPlan): Promise<readonly ScopeBack
     const { doing, fault, code, failures = 0, backup = [], newest_wal: newestWal, newest_at } = listed;
     const backups = backup.map(parseBackup);
     const verified = backups.findLast(({ proof }) => proof?.repository)?.proof?.repository;
-    // Since that verification, backups may have expired and files may have been removed.
-    const bounds = [verified?.since, listed.since && listed.since * 1000];
+    // Since that verification, backups may have expired and files may have been removed. A failed scan shows no window.
+    const hasScanFailed = listed.since === undefined && fault;
+    const bounds = [verified?.since, hasScanFailed ? null : listed.since && listed.since * 1000];
     const [oldest] = backups.filter(({ endedAt }) =>
       bounds.every((since) => since !== null && endedAt >= (since ?? 0)),
     );
@@ -103,6 +106,7 @@ export async function readBackups(plan: ClusterPlan): Promise<readonly ScopeBack
       failures,
       backups,
       ...(oldest && { restorableSince: oldest.endedAt }),
+      ...(listed.lead === null && { isEndUnknown: true as const }),
       damage: [...new Set([...(verified?.damage ?? []), ...(listed.missing ?? [])])],
       ...(newestWal && { newestWal }),
       ...(newest_at && { newestWalAt: newest_at * 1000 }),
@@ -122,6 +126,8 @@ interface StanzaInfo {
   /** Judged by the files that exist: the start of the recovery window, and the missing files that limit the window. */
   readonly since?: number | null;
   readonly missing?: readonly string[];
+  /** The primary's timeline and first unarchived segment, with which the files were compared. */
+  readonly lead?: readonly [number, number] | null;
 }
 
 /** One backup in the output of `pgbackrest info --output=json`. */

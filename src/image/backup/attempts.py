@@ -5,6 +5,7 @@ import fcntl
 import json
 import os
 import re
+import uuid
 from collections.abc import Iterator
 from typing import Any
 
@@ -33,7 +34,10 @@ def write_state(name: str, **state: Any) -> None:
     """Replaces a state file. That of a stanza has `doing`, the current step; `fault` and `code`, why the last attempt failed; and
     `failures`, the number of failed attempts since the last success."""
     os.makedirs(STATE, exist_ok=True)
-    write_text(f"{STATE}/{name}", json.dumps(state))
+    # Several processes and threads write the same state, so each needs a temporary file of its own.
+    own = f"{STATE}/{name}.{uuid.uuid4()}"
+    write_text(own, json.dumps(state))
+    os.replace(own, f"{STATE}/{name}")
 
 
 def read_state(name: str) -> dict[str, Any]:

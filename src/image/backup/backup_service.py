@@ -12,10 +12,12 @@ from archive_failure import record_reported_conflict
 from attempts import attempt, is_transient, read_state, write_state
 from backup_status import describe_all, last_primary_state, read_schedule, render_backup_metrics
 from container_init import run_as_init
+from last_scan import is_scan_due, record_scan
 from metrics import Cached, serve_metrics
 from ownership import block_writes, claim_repository
+from pgbackrest import repository_location
 from programs import Failure
-from recovery_window import is_chain_broken, scan_repository
+from recovery_window import is_chain_broken
 from repository import info
 from restore_test import run_restore_test
 from restored_server import NEEDS_NEW_BACKUP
@@ -28,20 +30,26 @@ from wal_retention import advance_archive_slots
 # Seconds until the next attempt, after one failure, two, and more.
 RETRY_SECONDS = [5, 30, 300]
 
-prepared: set[str] = set()
+# By stanza: the repository that has passed the checks of a first run.
+prepared: dict[str, str] = {}
 
 
 def run_due_work(stanza: str, schedule: Mapping[str, Any]) -> float:
     """Takes a backup if one is due, and tests an untested one. Returns the seconds until the next call."""
     try:
         with attempt(stanza, lambda line: print(f"{stanza}: {line}", flush=True)) as log:
-            is_first_run = stanza not in prepared
+            location = repository_location()
+            is_first_run = prepared.get(stanza) != location
             prepare_stanza(stanza, log, is_first_run)
             stanza_info = info(stanza)
             outdated = read_state(stanza).get("code") == NEEDS_NEW_BACKUP
             primary = last_primary_state(stanza) or advance_archive_slots(stanza)
             chain_broken = bool(stanza_info["backup"]) and bool(
-                resolved_conflict(stanza) or outdated or is_chain_broken(stanza_info, primary, is_first_run)
+                resolved_conflict(stanza)
+                or outdated
+                or is_chain_broken(stanza_info, primary)
+                # WAL may have been archived elsewhere meanwhile, or not at all.
+                or (is_first_run and record_scan(stanza, advance_archive_slots(stanza))["since"] is None)
             )
             kind = due_backup(
                 stanza_info["backup"], schedule, time.time(), read_state(stanza).get("failures", 0), chain_broken
@@ -51,7 +59,7 @@ def run_due_work(stanza: str, schedule: Mapping[str, Any]) -> float:
                 stanza_info = info(stanza)
             if "proof" not in stanza_info["backup"][-1].get("annotation", {}):
                 run_restore_test(stanza, log)
-        prepared.add(stanza)
+        prepared[stanza] = location
         return 60
     except Failure as failure:
         print(f"{stanza}: {failure}", flush=True)
@@ -59,25 +67,25 @@ def run_due_work(stanza: str, schedule: Mapping[str, Any]) -> float:
             return 1
         if failure.code == TIMELINE_CONFLICT:
             return 30
-        return RETRY_SECONDS[min(read_state(stanza)["failures"], len(RETRY_SECONDS)) - 1]
+        # Another process, such as `backup own`, may have cleared the state since the attempt.
+        return RETRY_SECONDS[min(read_state(stanza).get("failures", 1), len(RETRY_SECONDS)) - 1]
+    except Exception as error:  # around the attempt; if this process ended, WAL archiving would stop too
+        print(f"{stanza}: {type(error).__name__}: {error}", flush=True)
+        return RETRY_SECONDS[0]
 
 
 def monitor_repository() -> None:
     """Renews ownership, advances the archive slots and scans the repository. Has its own thread: none of this can wait for a backup."""
-    next_scan: dict[str, float] = {}
     last_error: dict[str, str] = {}
     while True:
         for stanza in read_schedule()["stanzas"]:
-            started = time.monotonic()
             try:
                 claim_repository(stanza)
                 primary = advance_archive_slots(stanza)
                 if primary:
                     record_reported_conflict(stanza)
-                if started > next_scan.get(stanza, 0):
-                    write_state(f"{stanza}.look", **scan_repository(stanza, primary))
-                    # A large repository is scanned less often.
-                    next_scan[stanza] = started + 30 + 20 * (time.monotonic() - started)
+                if is_scan_due(stanza, primary):
+                    record_scan(stanza, primary)
                 last_error.pop(stanza, None)
             except Exception as error:  # every error must be logged, and the work repeated
                 if last_error.get(stanza) != str(error):

@@ -9,6 +9,7 @@ from typing import Any
 from attempts import read_state
 from direct_access import require_reachable
 from files import read_text
+from last_scan import read_scan
 from metrics import DISK_HELP, Metric, disk_metrics, render
 from programs import Failure
 from recovery_window import PrimaryState, archived_at, newest_wal, scan_repository
@@ -27,7 +28,7 @@ def read_schedule() -> dict[str, Any]:
 
 def last_primary_state(stanza: str) -> PrimaryState | None:
     """The primary's state at the last scan of the repository."""
-    primary = read_state(f"{stanza}.look").get("lead")
+    primary = read_scan(stanza).get("lead")
     return PrimaryState(*primary) if primary else None
 
 
@@ -41,7 +42,7 @@ def describe_all() -> dict[str, Any]:
             stanza_info = info(stanza)
             newest = newest_wal(stanza_info, last_primary_state(stanza))
             found[stanza] |= stanza_info | {"newest_wal": newest, "newest_at": archived_at(stanza_info, newest)}
-            scan = read_state(f"{stanza}.look")
+            scan = read_scan(stanza)
             # A scan from before the newest backup is out of date, and files that were missing may have arrived since.
             if scan.get("newest", "") != newest_label(stanza_info) or scan.get("missing"):
                 # WAL that is about to be archived must not count as missing, even if this container has just started.

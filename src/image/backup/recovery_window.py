@@ -8,12 +8,11 @@ from typing import Any, NamedTuple
 from pgbackrest import s3_key
 from programs import Failure, execute
 from repository import archive_entries, archive_entries_since, info, is_archived, newest_label, read_history, wal_files
-from stanza_servers import query_column
-from wal import is_wal_file, position, restorable_since, segment
+from wal import position, restorable_since, segment
 
 
 class PrimaryState(NamedTuple):
-    """The primary's timeline, and the number of the first segment that its slot retains because it is not archived yet."""
+    """The primary's timeline, and the number of the first segment that it has yet to archive."""
 
     timeline: int
     first_retained: int
@@ -23,26 +22,28 @@ def scan_repository(stanza: str, primary: PrimaryState | None = None) -> dict[st
     """Finds the start of the recovery window and any missing files, from listings alone. WAL that the primary retains counts as present."""
     stanza_info = info(stanza)
     files = set(wal_files(stanza_info).values())
-    if primary:
-        files |= set(range(primary.first_retained, max(files, default=0)))
     backups = stanza_info["backup"]
+    # A gap shows only before a later file, so one is added where the archive must end at the earliest.
+    if primary:
+        files |= {primary.first_retained, *range(primary.first_retained, max(files, default=0))}
+    if backups and (end := segment(backups[-1]["archive"]["stop"])) > max(files, default=0):
+        files.add(end + 1)
     since, missing = restorable_since(backups, {each["label"] for each in backups}, files)
     gone = [f"the backup {label} has been removed" for label in stanza_info.get("gone", [])]
     missed = [*gone, *([missing] if missing else [])]
     return {"since": since, "missing": missed, "lead": primary, "newest": newest_label(stanza_info)}
 
 
-def is_chain_broken(stanza_info: dict[str, Any], primary: PrimaryState | None, is_first_run: bool) -> bool:
+def is_chain_broken(stanza_info: dict[str, Any], primary: PrimaryState | None) -> bool:
     """Whether the newest backup cannot be recovered to the present: the cluster was restored to an earlier point, or WAL is missing because
-    the repository was unreachable for too long. On the first run, WAL may also have been archived elsewhere, or not at all."""
+    the repository was unreachable for too long."""
     last, newest = stanza_info["backup"][-1]["archive"]["stop"], newest_wal(stanza_info, primary)
     if newest is None:
-        return False
+        return True
     return (
         (primary is not None and not backup_reaches(stanza_info, primary.timeline))
         or segment(newest) < segment(last)
         or lacks_wal(stanza_info, last)
-        or (is_first_run and segment(newest) + 1 < last_archived(stanza_info["name"]))
     )
 
 
@@ -78,12 +79,6 @@ def archived_at(stanza_info: dict[str, Any], name: str | None) -> int | None:
         (entry["time"] for each, entry in archive_entries(stanza_info, name[:16]).items() if each.startswith(name)),
         default=None,
     )
-
-
-def last_archived(stanza: str) -> int:
-    """The number of the segment that the primary archived last, to whichever repository."""
-    (name,) = query_column(stanza, "select last_archived_wal from pg_stat_archiver")
-    return segment(name) if is_wal_file(name or "") else 0
 
 
 def lacks_wal(stanza_info: dict[str, Any], after: str, until: str | None = None) -> bool:

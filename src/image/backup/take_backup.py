@@ -9,10 +9,10 @@ import time
 
 from attempts import attempt, read_state, write_state
 from direct_access import require_delete_permission, require_reachable
+from last_scan import record_scan
 from ownership import claim_repository
 from pgbackrest import EMPTIED, FEW_PROCESSES, NEW, explain_error, list_files, megabytes, pgbackrest
 from programs import Failure, Log, is_running_with
-from recovery_window import scan_repository
 from repository import info, newest_label, raw_info
 from stanza_servers import connect, has_other_database, require_server
 from timeline_conflict import Conflict, format_minute, raise_if_unresolved, read_conflict, write_conflict
@@ -67,7 +67,7 @@ def take_backup(stanza: str, kind: str, log: Log) -> None:
         reporter.join()
     if conflict:
         write_conflict(stanza, None)
-    write_state(f"{stanza}.look", **scan_repository(stanza, advance_archive_slots(stanza)))
+    record_scan(stanza, advance_archive_slots(stanza))
     newest = info(stanza)["backup"][-1]
     log(
         f"backup {newest['label']}: {megabytes(newest['info']['size'])}, of which {megabytes(newest['info']['repository']['delta'])} are new"

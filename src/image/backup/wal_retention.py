@@ -12,7 +12,7 @@ from psycopg2 import extras
 from recovery_window import PrimaryState
 from repository import archive_entries, archive_entries_since, info, read_history
 from stanza_servers import Unreachable, addresses, connect
-from wal import ARCHIVE_SLOT, SEGMENT, as_lsn, segment
+from wal import ARCHIVE_SLOT, SEGMENT, as_lsn, is_wal_file, segment
 
 
 def advance_archive_slots(stanza: str) -> PrimaryState | None:
@@ -27,17 +27,22 @@ def advance_archive_slots(stanza: str) -> PrimaryState | None:
             if first > since:
                 cursor.execute(f"select pg_replication_slot_advance('{ARCHIVE_SLOT}', '{as_lsn(first * SEGMENT)}')")
             if state.is_primary:
-                primary = PrimaryState(state.timeline, first)
+                primary = PrimaryState(state.timeline, max(first, next_to_archive(cursor, state.timeline)))
                 archive_history(stanza, state.timeline, address)
     return primary
 
 
-archived_histories: set[tuple[str, int]] = set()
+def next_to_archive(cursor: Any, timeline: int) -> int:
+    """The segment after the last one of this timeline that the primary has archived; 0 if there is none. It sends no
+    earlier one again, even if that went to another repository or was dropped."""
+    cursor.execute("select coalesce(last_archived_wal, '') from pg_stat_archiver")
+    ((name,),) = cursor.fetchall()
+    return segment(name) + 1 if is_wal_file(name) and int(name[:8], 16) == timeline else 0
 
 
 def archive_history(stanza: str, timeline: int, address: dict[str, str]) -> None:
     """Archives a timeline's history file if it is missing. A repository created after the promotion never got it, and recovery needs it."""
-    if timeline == 1 or (stanza, timeline) in archived_histories:
+    if timeline == 1:
         return
     stanza_info = info(stanza)
     if not stanza_info["archive"]:
@@ -49,7 +54,6 @@ def archive_history(stanza: str, timeline: int, address: dict[str, str]) -> None
             cursor.execute(f"TIMELINE_HISTORY {timeline}")
             ((name, content),) = cursor.fetchall()
         push_file(stanza, name, bytes(content) if isinstance(content, memoryview) else content.encode())
-    archived_histories.add((stanza, timeline))
 
 
 def first_missing(stanza_info: dict[str, Any], timeline: int, since: int) -> int:

@@ -97,6 +97,12 @@ def read_config() -> dict[str, str]:
     return dict(config["global"]) if "global" in config else {}
 
 
+def repository_location() -> str:
+    """Changes when a reload of the configuration chooses another repository."""
+    config = read_config()
+    return " ".join(config.get(f"repo1-{name}", "") for name in ("s3-endpoint", "s3-bucket", "path"))
+
+
 def s3_key() -> str | None:
     """The S3 access key ID, or None if the repository is not a bucket."""
     return read_config().get("repo1-s3-key")

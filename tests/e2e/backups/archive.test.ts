@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { JobContainer } from "../../../src/docker/job.ts";
 import { readBackups, type ScopeBackups } from "../../../src/features/backups/readBackups.ts";
 import { awaitArchived, eventually, fillWalFiles, repository, wal } from "../../support/backups.ts";
 import { startCluster, type TestCluster } from "../../support/cluster.ts";
@@ -83,6 +84,28 @@ test("a crashed server restarts without waiting for the archive, however large i
   await cluster.up();
   await awaitArchived(cluster);
   expect((await readScope()).damage).toEqual([]);
+});
+
+test("an older copy of the repository returns: its recovery window is never claimed, and a new backup starts", async () => {
+  await awaitArchived(cluster);
+  const lastBackup = (await readScope()).backups.at(-1)!;
+  const container = cluster.container("backup");
+  const image = (await container.inspect())!.Image;
+  await using job = await JobContainer.start({ stack: cluster.name, purpose: "test", image, beside: container.name });
+  await container.handle.pause();
+  await job.run(["cp", "-a", repository, "/tmp/older"]);
+  await container.handle.unpause();
+  await fillWalFiles(cluster, 1);
+  await awaitArchived(cluster);
+  await container.handle.stop();
+  await job.run(["sh", "-ec", `find ${repository} -mindepth 1 -delete; cp -a /tmp/older/. ${repository}`]);
+  await container.handle.start();
+  const since = await until(async () => (await readScope()).restorableSince, {
+    ...eventually,
+    onTimeout: () => new Error("no new backup starts"),
+  });
+  expect(since).toBeGreaterThan(lastBackup.endedAt);
+  await expect.poll(async () => (await readScope()).backups.at(-1)!.proof, eventually).toBeDefined();
 });
 
 test("without backups, no node has the archive slot; with backups enabled again, each node has it", async () => {

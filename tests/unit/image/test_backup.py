@@ -7,10 +7,54 @@ from unittest import mock
 with mock.patch.dict(
     sys.modules, psycopg2=mock.MagicMock(), psutil=mock.MagicMock(), yaml=mock.MagicMock()
 ):  # which only the image has
+    import backup_service
     import backup_status
+    import last_scan
+    import recovery_window
     import take_backup
 
 DAMAGED = "WARN: invalid page checksum found in file pg-2:/data/base/5/6 at page 0"
+
+
+class Window(unittest.TestCase):
+    def scan(self, files: list[int], first_retained: int | None) -> tuple[int | None, list[str]]:
+        """The repository has one backup, which needs segment 3."""
+        archive = dict.fromkeys(("start", "stop"), "000000010000000000000003")
+        backup = {"label": "F", "reference": None, "timestamp": {"stop": 100}, "archive": archive}
+        primary = recovery_window.PrimaryState(1, first_retained) if first_retained else None
+        with mock.patch.multiple(
+            recovery_window, info=lambda _: {"backup": [backup]}, wal_files=lambda _: dict(enumerate(files))
+        ):
+            scan = recovery_window.scan_repository("shop", primary)
+        return scan["since"], scan["missing"]
+
+    def test_wal_that_the_primary_has_yet_to_archive_is_not_missing(self) -> None:
+        self.assertEqual(self.scan([3, 4], 5), (100, []))
+        self.assertEqual(self.scan([3, 4, 7], 5), (100, []))
+
+    def test_an_archive_that_ends_too_early_has_no_window(self) -> None:
+        self.assertEqual(self.scan([3, 4], 6), (None, ["1 WAL file is missing, 0000000000000005"]))
+        self.assertEqual(self.scan([], None), (None, ["1 WAL file is missing, 0000000000000003"]))
+
+    def test_an_old_scan_or_one_of_another_repository_does_not_count(self) -> None:
+        scan = {"location": "here", "expires": 200}
+        for now, location, expected in ((199, "here", scan), (201, "here", {}), (199, "there", {})):
+            with (
+                mock.patch.object(last_scan, "read_state", return_value=scan),
+                mock.patch.object(last_scan, "repository_location", return_value=location),
+                mock.patch.object(last_scan.time, "monotonic", return_value=now),
+            ):
+                self.assertEqual(last_scan.read_scan("shop"), expected)
+
+
+class Service(unittest.TestCase):
+    def test_a_failure_is_retried_even_if_its_state_was_cleared_or_never_written(self) -> None:
+        for error in (take_backup.Failure("refused"), OSError("no state")):
+            with (
+                mock.patch.multiple(backup_service, attempt=mock.Mock(side_effect=error), read_state=lambda _: {}),
+                mock.patch("builtins.print"),
+            ):
+                self.assertEqual(backup_service.run_due_work("shop", {}), 5)
 
 
 class Source(unittest.TestCase):
@@ -71,6 +115,7 @@ class Remembered(unittest.TestCase):
             backup_status,
             read_schedule=lambda: {"stanzas": ["shop"]},
             read_state=notes.get,
+            read_scan=lambda _: notes["shop.look"],
             info=lambda _: {},
             newest_label=lambda _: "first",
             scan_repository=lambda *_: {"missing": now},
