@@ -92,8 +92,8 @@ type Pending = Pick<Member, "role" | "lag" | "pending_restart_reason">;
 
 /**
  * Chooses the next node to restart. Standbys go first, so that they are ready when the primary restarts. If a limit is lowered, the
- * primary goes first: a standby keeps the higher value until it has replayed the lower one. Of the standbys, the most lagged
- * goes first, so that the best candidate for a failover is the last to risk the new settings.
+ * primary goes first: a standby keeps the higher value until it has replayed the lower one.
+ * The most lagged standby precedes the others, so that the best candidate for a failover risks the new settings last.
  */
 export function nextToRestart<M extends Pending>(pending: readonly M[]): M | undefined {
   const primary = pending.find(({ role }) => role === "leader");

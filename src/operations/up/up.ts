@@ -109,7 +109,7 @@ interface Run extends Declared {
   confirmed: boolean;
 }
 
-/** Loads the stack file, sets up the toolchain, runs the guards of the target, and cleans up after an interrupted run. */
+/** Loads the stack file, sets up the toolchain, checks the target, and cleans up after an interrupted run. */
 async function prepareRun({ rest = [], recreateLost, replacePool, ...consent }: UpOptions): Promise<Run> {
   const { stack } = consent;
   const mayRecreate = Boolean(recreateLost || consent.allowDataLoss || isDataLossAllowed());
