@@ -16,7 +16,8 @@ export function renderDiagram(snapshot: Snapshot): Html {
     const heading = site && html`<h3>Site ${site} ${role}</h3>`;
     return html`<div class="site card">${heading}${hosts.map((each) => renderHost(snapshot, each))}</div>`;
   });
-  return html`<cluster-diagram>${sites}<svg aria-hidden="true"></svg></cluster-diagram>`;
+  const warning = primaries.length === 0 && html`<p class="state bad">No primary was found</p>`;
+  return html`${warning}<cluster-diagram>${sites}<svg aria-hidden="true"></svg></cluster-diagram>`;
 }
 
 /** Whether clients write to this node. */

@@ -32,7 +32,9 @@ export function historyCharts(plan: ClusterPlan, history: History, backups: read
     .flat()
     .toSorted((one, other) => one.at - other.at);
   const to = Math.max(now, all.at(-1)?.at ?? now);
-  const from = Math.min(to - 60, all[0]?.at ?? to);
+  // Until its server runs, a node knows only its disk.
+  const first = all.find(({ sessions }) => sessions !== undefined) ?? all[0];
+  const from = Math.min(to - 60, first?.at ?? to);
   const markers = [...promotionsIn(history), ...backups].filter(({ at }) => at >= from && at <= to);
   const chart = (title: string, unit: NonNullable<Chart["unit"]>, candidates: readonly Line[]): Chart => {
     const lines = candidates.filter(({ points }) => points.length > 0);

@@ -79,6 +79,11 @@ function renderFinding({ node, detail }: Finding): Html {
 function renderHistory({ plan, history, backups, at }: Snapshot): Html {
   const ofClients = "noAnswer" in backups ? [] : backups.filter(({ scope }) => isClientScope(plan, scope));
   const charts = historyCharts(plan, history, ofClients.flatMap(backupMarkers), at / 1000);
+  if (charts.every(({ lines }) => lines.length === 0))
+    return section(
+      "Last hour",
+      html`<p class="card">There are no charts, because no node has returned its history.</p>`,
+    );
   const { from, to } = charts[0]!;
   const title = html`Last ${formatSpan(1000 * (to - from))} <small>times in UTC</small>`;
   return section(title, html`<div class="columns">${charts.map((each) => renderChart(each))}</div>`);

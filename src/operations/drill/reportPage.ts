@@ -33,7 +33,7 @@ export function drillPage(result: DrillResult): string {
   const all = figures(result);
   const main = all.slice(0, 2).map(([name, value]) => html`<p class="card"><b>${value}</b> ${name}</p>`);
   const details = all.slice(2).map(([name, value]) => html`<dt>${name}</dt><dd>${value}</dd>`);
-  const steps = events.map(({ at, what }) => html`<li><b>${formatElapsed(at)}</b> ${what}</li>`);
+  const steps = events.map(({ at, what }) => html`<li><time>${formatElapsed(at)}</time> ${what}</li>`);
   const content = html`<header>
 <h1>${title} <span class="badge ${ok ? "good" : "bad"}">${ok ? "passed" : "failed"}</span></h1>
 <small>stack ${stack} · mode ${mode} · ${formatMinute(Date.parse(startedAt))}</small>

@@ -116,7 +116,12 @@ function optionsOf(chart, style) {
 /** @param {Chart} chart @returns {uPlot.AlignedData} */
 function dataOf({ from, to, lines }) {
   if (lines.length === 0) return [[from, to]];
-  return uPlot.join(lines.map(({ points }) => [points.map(([at]) => at), points.map(([, value]) => value)]));
+  // uPlot's JoinNullMode.Expand: a gap lasts until the line's own next point, rather than that of another line.
+  const expandGaps = 2;
+  return uPlot.join(
+    lines.map(({ points }) => [points.map(([at]) => at), points.map(([, value]) => value)]),
+    lines.map(() => [expandGaps, expandGaps]),
+  );
 }
 
 /** @param {HTMLElement} parent @param {string} className @param {string} textContent */
