@@ -15,7 +15,6 @@ from typing import Any
 
 import certificate
 import site_rule as rule
-from monotonic_clock import clock
 from patroni import psycopg
 from patroni.exceptions import PatroniException
 from site_lag import SiteLag
@@ -76,7 +75,6 @@ class SiteLink:
                 ((is_primary, position),) = self.server.query(POSITION, retry=False)
         has_data = {each.name: each.data.get("has_data") for each in cluster.members}
         is_leader = cluster.leader_name == name
-        is_lease_valid = clock.time() - self.dcs._last_lease_refresh < self.dcs.ttl
         return Report(
             name,
             **config.get("site", rule.INITIAL),
@@ -86,7 +84,6 @@ class SiteLink:
             is_empty=all(has_data.get(each) is False for each in {name, *has_data, *topology().local}),
             system=cluster.initialize or None,
             position=int(position or 0),
-            has_lease=is_lease_valid and cluster.has_member(name),
         )
 
     def write_state(self, cluster: Any, site: Mapping[str, Any], upstream: str | None = None) -> bool:
@@ -172,6 +169,12 @@ class SiteLink:
                 case "pair":
                     self.write_state(cluster, {"term": own.term})
             return own
+
+    def reply_to(self, other: Report) -> Report:
+        """Asks etcd itself for the lease, because Patroni's cache outlives a partition. Raises without a quorum."""
+        own = self.receive(other)
+        member = self.dcs._client.range(self.dcs.member_path, serializable=False)
+        return own._replace(has_lease=bool(member.get("kvs")))
 
     def exchange_with(self, node: Node, own: Report) -> Report | None:
         started = time.monotonic()

@@ -37,12 +37,12 @@ class SitePromotion:
         self.handover_error: str | None = None
 
     def apply(self) -> None:
-        expect(self.dcs, "_last_lease_refresh")
+        expect(self.dcs, "member_path")
         wrap(self.ha, "_run_cycle", self.run_cycle)
         wrap(self.ha, "enforce_primary_role", self.promote_if_allowed)
         wrap(self.server, "promote", self.promote_and_announce)
         add_endpoint(RestApiHandler, "site", self.status)
-        add_json_endpoint(RestApiHandler, "site", lambda body: self.link.receive(parse_report(body))._asdict())
+        add_json_endpoint(RestApiHandler, "site", lambda body: self.link.reply_to(parse_report(body))._asdict())
         add_json_endpoint(RestApiHandler, "handover", self.start_handover)
         add_json_endpoint(RestApiHandler, "takeover", self.take_over)
         threading.Thread(target=self.link.run, daemon=True).start()

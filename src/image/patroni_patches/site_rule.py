@@ -26,7 +26,7 @@ class Report(NamedTuple):
     is_empty: bool = False  # no node of the site has data
     system: str | None = None  # PostgreSQL's system identifier
     position: int = 0  # flushed on a primary, replayed on a standby
-    has_lease: bool = True  # in its site's etcd; an earlier release does not report it
+    has_lease: bool = True  # in its site's etcd; set only in replies, and not by an earlier release
 
 
 def decide(own: Report, other: Report) -> Literal["follow", "promote", "pair", None]:
