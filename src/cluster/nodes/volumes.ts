@@ -22,9 +22,10 @@ import { paths } from "../../model/paths.ts";
 import { defaultVersion } from "../../model/postgres/versions.ts";
 import { Connections } from "../../postgres/connections.ts";
 import { Patroni } from "../../postgres/patroni.ts";
+import { requirePrimary } from "../../postgres/readings.ts";
 import { commandLine } from "../../util/commandLine.ts";
 import { formatBytes } from "../../util/units.ts";
-import { UserError } from "../../util/userError.ts";
+import { Unreadable, UserError } from "../../util/userError.ts";
 
 /** A data directory of this project, as the image's `survey` program reports it. */
 interface DataDirectory {
@@ -201,6 +202,7 @@ For an empty database: ${newRepository}${commandLine("destroy")} --stack ${stack
 /**
  * Why there is not enough disk space to clone the new nodes; undefined if there is. Checks the disk with Docker's
  * volumes. A volume that already exists is not counted: it may be on another disk, and already have its data.
+ * Throws Unreadable only for nodes that the edit adds: the repair of a lost volume must not depend on a primary.
  */
 export async function findDiskShortage(before: ClusterPlan, after: ClusterPlan): Promise<string | undefined> {
   const shortages = containersWithRole(before, "arbiter").map((arbiter) => findShortageOnHost(arbiter, before, after));
@@ -218,15 +220,21 @@ async function findShortageOnHost(
   const { Volumes } = await engine.listVolumes();
   const present = new Set(Volumes.map(({ Name }) => Name));
   const added = after.nodes.filter((node) => node.host === host && !node.dataFolder && !present.has(node.keeps.volume));
+  const newNodes = added.filter((node) => !before.nodes.some((each) => each.name === node.name));
+  const remedy = `\`${commandLine("up")} --stack ${after.stack}\` without the new nodes; then add them again`;
   await using connections = new Connections();
   const sizes = await Promise.all(
     before.scopes.map(async (scope) => {
       const copies = added.filter((node) => node.scope === scope.name).length;
-      return copies === 0 ? 0 : copies * (await readDataBytes(new Patroni(before, scope), connections));
+      const patroni = new Patroni(before, scope);
+      if (newNodes.some((node) => node.scope === scope.name)) await requirePrimary(patroni, connections, remedy);
+      return copies === 0 ? 0 : copies * (await readDataBytes(patroni, connections));
     }),
   );
   const needed = sizes.reduce((sum, size) => sum + size, 0);
   const space = needed > 0 ? await readDiskSpace(containerOf(before, name), paths.etcd) : undefined;
+  if (needed > 0 && space === undefined && newNodes.length > 0)
+    throw new Unreadable(`${name} does not report its free disk space`, remedy);
   if (space === undefined || space.free >= needed + reservedDiskBytes(space.size)) return undefined;
   const names = added.map(({ name }) => name).join(", ");
   return `not enough disk space for ${names}: cloning needs ${formatBytes(needed)}, and the disk with Docker's volumes has ${formatBytes(space.free)} free, of which ${formatBytes(reservedDiskBytes(space.size))} are reserved for the running containers`;
