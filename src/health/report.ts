@@ -38,10 +38,12 @@ export function renderRemedies(findings: readonly Finding[]): string[] {
   return [...byRemedy].map(([remedy, causes]) => {
     const roots = causes.map(({ finding }) => finding);
     const consequences = causes.flatMap((each) => each.consequences);
+    // A root cause that offers a failover itself knows better which one.
+    const fallback = consequences.find((each) => each.fallback)?.fallback;
     const lines = [
       `What to do: ${remedy}`,
       ...(consequences.length > 0 ? [`Consequences: ${summariseConsequences(consequences)}`] : []),
-      ...(consequences.findLast(({ fallback }) => fallback)?.fallback?.split("\n") ?? []),
+      ...(fallback && !/failover .*--stack/.test(remedy!) ? [fallback] : []),
       `Runbook: ${[...new Set(roots.map(({ check }) => runbookPath(check)))].join(", ")}`,
     ];
     return [
