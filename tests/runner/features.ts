@@ -13,14 +13,14 @@ const connections = src(
 );
 const deployment = [
   "components/**",
-  ...src("{apply,reconcile}/**", "operations/up/**", "operations/destroy.ts", "cli/preview.ts"),
+  ...src("{apply,reconcile}/**", "operations/up/**", "operations/destroy.ts", "cli/preview.ts", "cluster/guard.ts"),
 ];
 const dockerPlugin = "tools/offline-pulumi/plugins/docker*";
 
 /** The folders of tests/e2e, each with the source that its tests are about. */
 export const features: Readonly<Record<string, readonly string[]>> = {
   backups,
-  connections: [...connections, ...src("docker/terminal.ts", "cli/{psql,url,logs}.ts")],
+  connections: [...connections, ...src("docker/terminal.ts", "cli/{psql,psqlArguments,url,logs}.ts")],
   databases: src("features/{databases,cdc}/**", "cluster/{roles,lostObjects}.ts"),
   docker: [
     dockerPlugin,

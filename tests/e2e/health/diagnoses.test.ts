@@ -1,4 +1,7 @@
-import { spawnSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
+import { mkdirSync, mkdtempDisposableSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import Docker from "dockerode";
 import pg from "pg";
@@ -6,8 +9,10 @@ import { expect, test } from "vitest";
 import { internalHostName } from "../../../src/model/paths.ts";
 import { startCluster, type TestCluster } from "../../support/cluster.ts";
 import { edit } from "../../support/edit.ts";
+import { requireRoot } from "../../support/hosts.ts";
 import { other } from "../../support/nodes.ts";
-import { follow } from "../../support/remedies.ts";
+import { query } from "../../support/query.ts";
+import { firstRemedy, follow } from "../../support/remedies.ts";
 import { until } from "../../support/until.ts";
 
 /** `status` names the cause of a fault, with a remedy that works. */
@@ -106,4 +111,40 @@ test("`status` names the cause of exhausted connections, a collation mismatch an
     input: "select count(*) from aside",
   });
   expect(shown.stdout).toMatch(/^ +500$/m);
+});
+
+test("a foreign file fills the primary's disk: the first remedy resumes writes, and the second finds the file", async () => {
+  requireRoot();
+  using disk = mkdtempDisposableSync(join(tmpdir(), "postgres-cluster-disk-"));
+  execFileSync("mount", ["-t", "tmpfs", "-o", "size=1g", "tmpfs", disk.path]);
+  using _mount = { [Symbol.dispose]: () => void execFileSync("umount", [disk.path]) };
+  const [folder, foreign] = [join(disk.path, "pg"), join(disk.path, "foreign")];
+  mkdirSync(folder);
+  await using cluster = await startCluster("quorum", {
+    nodes: [{ name: "pg-1", storage: { folder } }, { name: "pg-2" }],
+    synchronous: { number: 1, dataDurability: "preferred" },
+    backups: false,
+  });
+  if ((await cluster.primary()) !== "pg-1") await cluster.run("switchover", "--to", "pg-1");
+  const url = await cluster.connectionString();
+  const insert = "insert into t select generate_series(1, 1000)";
+  await query(url, "create table t (id int)");
+  await query(url, insert);
+  spawnSync("dd", ["if=/dev/zero", `of=${foreign}`, "bs=1M", "count=1024"]);
+  await expect(query(url, insert)).rejects.toThrow("No space left on device");
+
+  const { exitCode, stdout } = await cluster.try("status");
+  expect([exitCode, firstRemedy(stdout)], stdout).toEqual([
+    2,
+    `npm run switchover -- --stack ${cluster.name} --to pg-2`,
+  ]);
+  // The command fails if the old primary has no room to rejoin.
+  expect(await cluster.paste(`${firstRemedy(stdout)} 2>&1 || true`)).toMatch(/pg-2 is (now )?the primary/);
+  await query(url, insert);
+  expect(await cluster.paste(/`sudo (du .*?)`/.exec(stdout)![1]!)).toContain(foreign);
+  rmSync(foreign);
+  await expect
+    .poll(async () => (await cluster.try("status")).stdout, { timeout: 180_000, interval: 3_000 })
+    .toContain(": healthy");
+  expect(await query(url, "select count(*)::int from t")).toEqual([{ count: 2000 }]);
 });
