@@ -123,7 +123,7 @@ test("a foreign file fills the primary's disk: the first remedy resumes writes, 
   await using cluster = await startCluster("quorum", {
     nodes: [{ name: "pg-1", storage: { folder } }, { name: "pg-2" }],
     synchronous: { number: 1, dataDurability: "preferred" },
-    backups: false,
+    backups: { enabled: false },
   });
   if ((await cluster.primary()) !== "pg-1") await cluster.run("switchover", "--to", "pg-1");
   const url = await cluster.connectionString();
