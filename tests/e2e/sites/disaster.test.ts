@@ -1,6 +1,12 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { membersSeenBy } from "../../../src/cluster/nodes/switchover.ts";
+import { serviceAddress } from "../../../src/model/addresses.ts";
+import { containerPlanOf } from "../../../src/model/clusterPlan.ts";
+import { withConnection } from "../../../src/postgres/connections.ts";
+import { recloneCommand } from "../../../src/postgres/patroni.ts";
 import type { TestCluster } from "../../support/cluster.ts";
 import { ClusterOnHosts } from "../../support/clusterOnHosts.ts";
+import { firstRemedy } from "../../support/remedies.ts";
 import { commandsUnder } from "./guide.ts";
 
 /** A broken link, a lost site, and its return. Each test begins with east as the primary site. */
@@ -60,7 +66,10 @@ test("without the link, the primary site fails over and drops old WAL; afterward
   await expect.poll(() => cluster.primary(east), eventually).toBe("pg-2");
   await cluster.container("pg-1").handle.start();
   await insert(east, 1);
-  await expect.poll(status, eventually).toMatch(/pg-3: is more than 10s behind.*site west does not replicate/s);
+  await expect
+    .poll(async () => (await cluster.try("status", "--json")).stdout, eventually)
+    .toContain("is more than 10s behind");
+  await expect.poll(status, eventually).toMatch(/FAIL site: site west does not replicate.*\n.*repair the link/);
   for (let file = 0; file < 12; file++)
     await cluster.sql("pg-2", "select pg_logical_emit_message(true, 'test', ''), pg_switch_wal(); checkpoint");
   expect(await cluster.sql("pg-2", "select wal_status from pg_replication_slots where slot_name = 'pg_3'")).toEqual([
@@ -79,6 +88,21 @@ test("a standby site that loses etcd's data and restarts without the link stays 
   await expect.poll(() => cluster.shell("pg-3", "patronictl list"), eventually).toContain("Standby Leader");
   await expect(cluster.primary(west)).rejects.toThrow("accepts writes");
   sites.link("up");
+  await sites.awaitReplication();
+});
+
+test("the standby leader can be cloned again, but not before it has heard from a primary", async () => {
+  const members = await membersSeenBy(cluster.container("pg-3"));
+  const { name } = members.find(({ role }) => role === "standby_leader")!;
+  const reclone = () => cluster.paste(recloneCommand(cluster.plan, name));
+  await cluster.shell(name, "touch /var/lib/postgresql/data/old");
+  await expect.poll(reclone, eventually).toContain("reinitialize started");
+  await expect.poll(() => cluster.shell(name, "test ! -e /var/lib/postgresql/data/old"), eventually).toBe("");
+  await sites.awaitReplication();
+  sites.link("down");
+  await cluster.container(name).handle.restart();
+  await expect.poll(() => idsOn(name), eventually).toEqual([1]);
+  expect(await reclone().finally(() => sites.link("up"))).toContain("may be all that is left");
   await sites.awaitReplication();
 });
 
@@ -136,22 +160,82 @@ test("standbys that are logging in to the primary when its host loses power reco
   expect(await sites.awaitReplication()).toBeLessThan(3);
 });
 
-test("with fencing, a site that is cut off has stopped writing before the other is promoted", async () => {
+test("`failover` refuses while a primary without etcd keeps writing, even if the link is broken", async () => {
+  const { handle } = cluster.container("arbiter-h1");
+  sites.link("down");
+  await handle.stop();
+  const { stderr } = await cluster.try("failover", "--to", "pg-3", "--allow-data-loss");
+  await handle.start();
+  sites.link("up");
+  expect(stderr).toContain("on site east accepts writes");
+  await expect.poll(status, eventually).toContain(": healthy");
+});
+
+test("with fencing, `failover` refuses while any node of the standby site hears from the primary site", async () => {
+  const primary = await cluster.primary(east);
+  const startTime = () => cluster.sql(primary, "select pg_postmaster_start_time()");
+  const started = await startTime();
   cluster.configure({ siteFencingSeconds: 15 });
   await cluster.up();
+  const { port } = serviceAddress(cluster.plan.hosts, containerPlanOf(cluster.plan, "pg-3"), "patroni");
+  const rule = (action: string) =>
+    cluster.paste(
+      `${sites.hosts.from(1).join(" ")} iptables ${action} FORWARD -p tcp -d ${sites.hosts.address(2)} --dport ${port} -j DROP`,
+    );
+  // Only pg-4 hears from the primary, and the command cannot enter its container.
+  const { Id, Name } = (await cluster.container("pg-4").inspect())!;
+  const hidden = cluster.container("pg-4").engine.getContainer(Id);
+  await rule("-I");
+  await hidden.rename({ name: `${Name}-hidden` });
+  sites.hosts.engine(1, "away");
+  const { stderr } = await cluster.try("failover", "--to", "pg-3", "--allow-data-loss");
+  sites.hosts.engine(1, "there");
+  await hidden.rename({ name: Name });
+  await rule("-D");
+  expect(stderr).toContain("the primary site still reports to pg-4 on site west");
+  expect(await startTime(), "the primary was fenced although it had contact").toEqual(started);
+});
+
+test("with fencing, a site that is cut off has stopped writing before the other is promoted", async () => {
+  const commits: number[] = [];
+  // The connection outlives the Engine's socket. All simulated hosts share this process's clock.
+  const writer = withConnection(cluster.container(await cluster.primary(east)), async (client) => {
+    for (;;) {
+      await client.query("select pg_logical_emit_message(true, 'postgres-cluster', ''), pg_sleep(0.05)");
+      commits.push(Date.now());
+    }
+  }).catch(() => Date.now());
+  await expect.poll(() => commits.length, eventually).toBeGreaterThan(0);
   sites.link("down");
   sites.hosts.engine(1, "away");
+  const cutAt = Date.now();
   await cluster.run("failover", "--to", "pg-3", "--allow-data-loss").finally(() => sites.hosts.engine(1, "there"));
   await expect(cluster.primary(east)).rejects.toThrow("accepts writes");
+  const log = await cluster.container("pg-3").handle.logs({ stdout: true, stderr: true, timestamps: true });
+  const [, promotedAt] = [...`${log}`.matchAll(/(\d{4}-\S+Z) .*received promote request/g)].at(-1)!;
+  expect(commits.at(-1)).toBeGreaterThan(cutAt);
+  expect(await writer).toBeLessThan(Date.parse(promotedAt!));
   sites.link("up");
   expect(await sites.awaitReplication()).toBe(3);
   await cluster.run("switchover", "--to", "pg-1");
 });
 
+test("with fencing, a dead node of the standby site delays `failover`, but does not prevent it", async () => {
+  await cluster.container("pg-4").handle.kill();
+  sites.hosts.kill(1);
+  const { stderr } = await cluster.run("failover", "--to", "pg-3", "--allow-data-loss");
+  expect(stderr).toContain("pg-4 does not answer");
+  await cluster.container("pg-4").handle.start();
+  await sites.hosts.boot(1);
+  expect(await sites.awaitReplication()).toBe(3);
+  const { stderr: progress } = await cluster.run("switchover", "--to", "pg-1");
+  expect(progress).toContain("pg-1 is the primary, and writes work");
+});
+
 test("with fencing, the loss of the standby site stops writes until the printed command is run; that site can then be removed", async () => {
   sites.hosts.kill(2);
   await expect.poll(status, eventually).toContain("site east accepts no writes until");
-  await cluster.paste(/takes no writes: (.*)/.exec(await status())![1]!);
+  await cluster.paste(firstRemedy(await status())!);
   await insert(east, 7);
   cluster.configure({
     siteFencingSeconds: undefined,
