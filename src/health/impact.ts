@@ -41,7 +41,18 @@ export function reasonsDown(evidence: Evidence, isReachable: boolean): string[] 
 }
 
 /** The checks whose failure clients notice. */
-const clientChecks = ["closed", "lost", "clients", "pool", "locks", "queue", "crashes", "commit", "lag"];
+const clientChecks = [
+  "closed",
+  "lost",
+  "clients",
+  "pool",
+  "locks",
+  "queue",
+  "crashes",
+  "commit",
+  "lag",
+  "subscription",
+];
 
 function describeClients(evidence: Evidence, findings: readonly Finding[]): string {
   const { plan, containers } = evidence;
