@@ -11,7 +11,7 @@ from programs import Failure
 from psycopg2 import extras
 from recovery_window import PrimaryState
 from repository import archive_entries, archive_entries_since, info, read_history
-from stanza_servers import Unreachable, addresses, connect
+from stanza_servers import Unreachable, addresses, connect, query_column
 from wal import ARCHIVE_SLOT, SEGMENT, as_lsn, is_wal_file, segment
 
 
@@ -27,17 +27,19 @@ def advance_archive_slots(stanza: str) -> PrimaryState | None:
             if first > since:
                 cursor.execute(f"select pg_replication_slot_advance('{ARCHIVE_SLOT}', '{as_lsn(first * SEGMENT)}')")
             if state.is_primary:
-                primary = PrimaryState(state.timeline, max(first, next_to_archive(cursor, state.timeline)))
+                pending = next_to_archive(stanza, state.timeline, address) if first < current else first
+                primary = PrimaryState(state.timeline, max(first, pending))
                 archive_history(stanza, state.timeline, address)
     return primary
 
 
-def next_to_archive(cursor: Any, timeline: int) -> int:
+def next_to_archive(stanza: str, timeline: int, address: dict[str, str]) -> int:
     """The segment after the last one of this timeline that the primary has archived; 0 if there is none. It sends no
     earlier one again, even if that went to another repository or was dropped."""
-    cursor.execute("select coalesce(last_archived_wal, '') from pg_stat_archiver")
-    ((name,),) = cursor.fetchall()
-    return segment(name) + 1 if is_wal_file(name) and int(name[:8], 16) == timeline else 0
+    # pg_stat_archiver names only the last file, which may be an old `.partial`. The role `rewind` may list folders.
+    names = query_column(stanza, "select pg_ls_dir('pg_wal/archive_status', true, false)", user="rewind", **address)
+    done = [name[:24] for name in names if is_wal_file(name.removesuffix(".done"))]
+    return max((segment(name) + 1 for name in done if int(name[:8], 16) == timeline), default=0)
 
 
 def archive_history(stanza: str, timeline: int, address: dict[str, str]) -> None:
