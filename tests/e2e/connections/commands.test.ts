@@ -2,6 +2,7 @@ import { spawn } from "node:child_process";
 import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { Shell } from "../../../src/docker/shell.ts";
 import { stackConfigPath } from "../../../src/model/clusterSpec.ts";
 import { freePorts, startCluster, type TestCluster } from "../../support/cluster.ts";
 import { environmentOfCopy } from "../../support/environment.ts";
@@ -63,6 +64,51 @@ test("a script comes from a file of this machine or a pipe, and psql's exit code
   expect(await cluster.paste(`mkfifo open; ${psql} -c 'select 1' <> open`)).toBe("1\n");
   const copy = "-c 'create temp table t (n bigint)' -c 'copy t from stdin' -c 'copy t to stdout'";
   expect(await cluster.paste(`seq 300000 | ${psql} ${copy} | cmp - <(seq 300000) && echo equal`)).toBe("equal\n");
+});
+
+const psqlCommand = () => `npm run --silent psql -- --stack ${cluster.name} -- -qAt`;
+
+test("psql leaves standard input to a loop or a piped script, and ends on an empty one", async () => {
+  const psql = psqlCommand();
+  expect(await cluster.paste(`seq 3 | while read n; do ${psql} -c "select $n"; done`)).toBe("1\n2\n3\n");
+  expect(await cluster.paste(`printf '%s\\n' "${psql} -c 'select 1'" 'echo after' | bash`)).toBe("1\nafter\n");
+  expect(await cluster.paste(`true | ${psql}; echo $?`)).toBe("0\n");
+});
+
+test("psql writes the files of -o and -L on this machine, and fails if it cannot", async () => {
+  const report = `${psqlCommand()} -o 'a report' -L log -c 'select generate_series(1, 300000)'`;
+  const script = `echo earlier > log; ${report} && cmp 'a report' <(seq 300000) && sed -n '1p;3p' log`;
+  expect(await cluster.paste(script)).toBe("earlier\nselect generate_series(1, 300000)\n");
+  expect(await cluster.try("psql", "--", "-L", "log", "-d", "absent", "-c", "")).toMatchObject({ exitCode: 2 });
+  expect(await cluster.try("psql", "--", "-o", "/dev/full", "-c", "select 1")).toMatchObject({
+    exitCode: 1,
+    stderr: expect.stringContaining("Cannot write /dev/full: ENOSPC"),
+  });
+});
+
+test("psql takes the session's settings from the environment", async () => {
+  const variables = "PGOPTIONS='-c default_transaction_read_only=on' PGTZ=Asia/Tokyo";
+  const shown = await cluster.paste(`${variables} ${psqlCommand()} -c 'show transaction_read_only' -c 'show timezone'`);
+  expect(shown).toBe("on\nAsia/Tokyo\n");
+});
+
+test("a command that hangs in a container is given up, and the next one runs", async () => {
+  const container = cluster.container("pg-1");
+  const impatient = container.withTimeLimit(1_000);
+  await expect(impatient.run(["sleep", "100"])).rejects.toThrow("sleep did not finish within 1 s");
+  await expect(Shell.in(impatient).run("sleep 100")).rejects.toThrow("did not finish within 1 s");
+  expect((await Shell.in(container).run("sleep 2; echo done")).stdout).toBe("done");
+});
+
+test("the manual's dump for migrating away is restored without a superuser", async () => {
+  await query(await cluster.connectionString(), "create table moved as select 7 as id");
+  const page = readFileSync("docs/how-to/migrate-away.md", "utf8");
+  const { name } = cluster.container("pg-2");
+  const dump = /docker exec .*/.exec(page)![0].replace("quorum-pg-1", name);
+  await cluster.paste(`${dump} && docker exec -i ${name} sh -c 'cat > /tmp/app.dump' < app.dump`);
+  const restore = /pg_restore --dbname .*/.exec(page)![0];
+  await cluster.shell("pg-2", `cd /tmp; NEW_URL="dbname=shop options=--role=shop"; ${restore}`);
+  expect(await cluster.sql("pg-2", "table public.moved", "shop")).toEqual([{ id: 7 }]);
 });
 
 const sleepers = "select from pg_stat_activity where query like '%pg_sleep(600)%' and pid <> pg_backend_pid()";
@@ -149,4 +195,14 @@ test("a mistake in the stack file does not hide the running cluster", async () =
   } finally {
     writeFileSync(file, text);
   }
+});
+
+test("the end of a log has only lines since the container's last start", async () => {
+  const container = cluster.container("pg-1");
+  await cluster.sql("pg-1", "do $$ begin raise log 'earlier run'; end $$");
+  await container.handle.stop();
+  expect(await container.logTail(1000)).toContain("LOG:  earlier run");
+  await container.handle.start();
+  await expect.poll(() => container.logTail(1000), { timeout: 60_000 }).toContain("ready to accept");
+  expect(await container.logTail(1000)).not.toContain("LOG:  earlier run");
 });
