@@ -1,5 +1,6 @@
 import { describeError } from "../docker/describeError.ts";
 import { abandon } from "../operations/import/abandon.ts";
+import { describeWhyNotReplicating } from "../operations/import/applyWorker.ts";
 import { NewerSourceError, readSource } from "../operations/import/checks.ts";
 import { type CutoverResult, finish } from "../operations/import/cutover.ts";
 import { describeDifferences } from "../operations/import/differences.ts";
@@ -114,6 +115,12 @@ async function startImport(
   for (const warning of await describeBehaviorChanges(tools, target)) progress.note(warning);
   const comparison = await runInitialCopy({ ...context, source, follow: options.follow === true });
   const others = await compareSchemaAndSettings(context);
+  const fault = options.follow && (await describeWhyNotReplicating(target));
+  if (fault) {
+    printResult(options, comparison, others, "The copy is kept, and the source retains its WAL for it.");
+    throw new UserError(`${target.database} is not replicating from ${source.name}. ${fault}
+Replication starts by itself once that is fixed. To cancel the import instead: ${importCommand(options, "--abandon")}`);
+  }
   const next = options.follow
     ? `${target.database} is replicating from ${source.name}. When your application is ready for the cutover: ${importCommand(options, "--finish")}
 Before the cutover, stop clients that use \`begin read write\`, such as Go's lib/pq: they could keep writing to the source.`

@@ -9,6 +9,7 @@ import {
 } from "../../replication/compareData.ts";
 import type { Conninfo } from "../../replication/conninfo.ts";
 import { abandon, removePartialCopy } from "./abandon.ts";
+import { requireFreeWorker } from "./applyWorker.ts";
 import {
   createExtensions,
   createRoles,
@@ -72,6 +73,7 @@ export async function runInitialCopy(context: CopyContext): Promise<Comparison> 
   }
   await requireEmptyDatabase(target);
   if (context.follow) await requireUnusedName(tools, replicationName(target));
+  if (context.follow) await requireFreeWorker(target);
   try {
     const comparison = await copyAndCompare(context, source, address);
     await (context.follow ? markCopyComplete : dropImporter)(target);

@@ -14,7 +14,7 @@ import { removeFromSource, replicationName, temporarySlotName } from "./sourceOb
 import { asSuperuser, findUnfinishedCopy, importerRole, openForWrites, queryTarget, type Target } from "./target.ts";
 
 /** The same in every target database: subscription names are per database. */
-const subscriptionName = "postgres_cluster_import";
+export const subscriptionName = "postgres_cluster_import";
 
 /** The TLS files that the source's URL names are stored on every node, so that replication survives a failover. */
 const tlsPrefix = "/var/lib/postgresql/import.";

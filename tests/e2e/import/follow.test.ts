@@ -37,7 +37,11 @@ insert into squares values (2);
 reset role`;
 
 beforeAll(async () => {
-  cluster = await startCluster("async", { nodes: [{ name: "pg-1" }, { name: "pg-2" }], backups: { enabled: false } });
+  cluster = await startCluster("async", {
+    nodes: [{ name: "pg-1" }, { name: "pg-2" }],
+    parameters: { max_logical_replication_workers: 1 },
+    backups: { enabled: false },
+  });
   oldServer = await startSourceServer(cluster, "-c", "wal_level=logical", "-c", "random_page_cost=1.1");
   const client = await oldServer.connect();
   await client.query("create database store");
@@ -100,6 +104,22 @@ test("a key with a generated column is refused at the start, and the table repli
   expect(firstRefusal).toMatch(/would include a generated column.*\n +alter table public.squares add column/);
   await source.query("update squares set side = 3");
   await expect.poll(() => asApplication("select area from squares"), { timeout: 60_000 }).toEqual([{ area: 9 }]);
+});
+
+test("a second import is refused while no worker is free, and replicates after the printed remedy", async () => {
+  await source.query("create database second");
+  const address = oldServer.address.replace(/shop$/, "second");
+  await query(address, "create table items (id int primary key)");
+  const follow = ["--from", address, "--into", "second", "--follow"];
+  expect(await cluster.try("import", ...follow)).toMatchObject({
+    exitCode: 1,
+    stdout: "",
+    stderr: expect.stringMatching(/no free worker.*\nSet `max_logical_replication_workers: 2` in/),
+  });
+  cluster.configure({ parameters: { max_logical_replication_workers: 2 } });
+  await cluster.up();
+  expect((await cluster.run("import", ...follow)).stdout).toContain("second is replicating");
+  await cluster.run("import", "--into", "second", "--abandon");
 });
 
 test("printed commands work while the database is replicating", async () => {
