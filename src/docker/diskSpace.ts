@@ -38,6 +38,11 @@ const isLowOnInodes = ({ files }: DiskSpace): boolean => files !== undefined && 
 export const isNearlyFull = (disk: DiskSpace): boolean =>
   disk.free === 0 || disk.free < reservedDiskBytes(disk.size) / 2 || isLowOnInodes(disk);
 
+const walSegmentBytes = 16 * 2 ** 20;
+
+/** Whether the disk has no room for one more WAL file, so that writes fail. */
+export const isFull = ({ free, files }: DiskSpace): boolean => free < walSegmentBytes || files === 0;
+
 /** A clause to append to "… are free" if the disk is short of inodes; otherwise empty. */
 export const describeInodeShortage = (disk: DiskSpace): string =>
   isLowOnInodes(disk) ? `, but it is running out of inodes: ${disk.files} left (\`df -i\`)` : "";

@@ -1,5 +1,6 @@
 import type { Client, QueryConfig } from "pg";
 import type { Container } from "../../docker/container.ts";
+import { isFull, readDiskSpace } from "../../docker/diskSpace.ts";
 import { Shell } from "../../docker/shell.ts";
 import { paths } from "../../model/paths.ts";
 import { withConnection } from "../../postgres/connections.ts";
@@ -141,6 +142,9 @@ export async function prepareStop(
       );
     say(`${primary}: waiting up to 5 s for a transaction to finish: ${transaction}`);
   }
+  // On a full disk, a checkpoint would crash the server before Patroni has been asked for anything.
+  const space = await readDiskSpace(container, paths.dataVolume);
+  if (space && isFull(space)) return say(`${primary}: its disk is full, so no checkpoint is written first`);
   const timer = setTimeout(() => say(`${primary}: writing a checkpoint first`), 2_000);
   const query = { text: "checkpoint", query_timeout: checkpointTimeoutMs } as QueryConfig;
   const interrupted = await withConnection(container, async (client) => {

@@ -1,5 +1,5 @@
 import { archiveSlot } from "../../cluster/config/settings.ts";
-import { describeInodeShortage, isNearlyFull } from "../../docker/diskSpace.ts";
+import { describeInodeShortage, isFull, isNearlyFull } from "../../docker/diskSpace.ts";
 import { clientScope, containerPlanOf } from "../../model/clusterPlan.ts";
 import { stackConfigPath } from "../../model/clusterSpec.ts";
 import { breaking, type Dependency, type Finding, fail, needing } from "../../model/finding.ts";
@@ -10,12 +10,9 @@ import type { Metric } from "../../observe/metrics.ts";
 import { commandLine, logsCommand, shellQuote, superuserPsql } from "../../util/commandLine.ts";
 import { formatBytes } from "../../util/units.ts";
 
-/** PostgreSQL cannot write on a disk without room for one more WAL file. */
-const walSegmentBytes = 16 * 2 ** 20;
-
 export function isDiskFull({ diskSpace }: Evidence, name: string): boolean {
   const space = diskSpace?.[name];
-  return space !== undefined && (space.free < walSegmentBytes || space.files === 0);
+  return space !== undefined && isFull(space);
 }
 
 /** Checks the disks of all containers with data. A full disk stops PostgreSQL, and also etcd, which elects the primary. */
