@@ -36,5 +36,5 @@ export function summariseTitles(titles: string, poolerAddress?: string): Session
   return { text, mostlyPooled };
 }
 
-export const exhaustedConnectionsRemedy = ({ mostlyPooled }: SessionSummary): string =>
+export const exhaustedConnectionsRemedy = ({ mostlyPooled }: Pick<SessionSummary, "mostlyPooled">): string =>
   `${mostlyPooled ? reducePoolSize : "make applications close connections, for example by restarting them"}. To allow more, raise \`max_connections\` in \`parameters\``;

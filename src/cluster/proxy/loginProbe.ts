@@ -5,7 +5,8 @@ import { machineHasAddress } from "../../docker/ports.ts";
 import type { ClusterPlan } from "../../model/clusterPlan.ts";
 import { isLoopback } from "../../model/guarantees.ts";
 import { type NoAnswer, noAnswer } from "../../observe/evidence.ts";
-import { upRepairsText } from "../../util/commandLine.ts";
+import { exhaustedConnectionsRemedy } from "../../observe/sessions.ts";
+import { commandLine, upRepairsText } from "../../util/commandLine.ts";
 import { serverIdentitySql } from "../config/patroni.ts";
 import { type Validity, validityOf } from "../pki/validity.ts";
 
@@ -67,10 +68,13 @@ export async function explainFailure(plan: ClusterPlan, host: string, error: unk
   const { code, routine, syscall } = error as pg.DatabaseError & NodeJS.ErrnoException;
   if (codesRepairedByUp.includes(code ?? "")) return { ...result, remedy: upRepairsText(plan) };
   if (code === "53300" && routine === "InitializeSessionUserId") return { ...result, isAtLimit: true };
+  if (code === "53300") return { ...result, remedy: exhaustedConnectionsRemedy({}) };
   const isRefused = /Connection terminated unexpectedly|ECONNRESET|login rejected|no pg_hba/.test(result.noAnswer);
   // The Docker host itself is always allowed.
   if (plan.allow && isRefused && !(await machineHasAddress(host)))
     return { ...result, remedy: "check that `allow` has the address of the machine that runs this command" };
+  // Only PostgreSQL names a routine. The proxy has then done its part, and restarting it would not help.
+  if (routine) return { ...result, remedy: `see the primary's log: ${commandLine("logs")} --stack ${plan.stack}` };
   if (syscall !== "connect" || !isLoopback(host)) return result;
   const details = await engineAt().getNetwork(network).inspect().catch(noAnswer);
   const gateway = "IPAM" in details && details.IPAM?.Config?.find(({ Gateway }) => Gateway)?.Gateway;

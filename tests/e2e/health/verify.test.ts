@@ -206,8 +206,9 @@ const rounds: readonly Round[] = [
         },
         found: {
           "clients cluster": /app can't log in.*connection slots/,
-          "connections primary": /all connections are in use/,
         },
+        // The count of sessions may be just below the limit at the moment when it is read.
+        consequences: ["connections primary"],
         repair: () => Promise.all(idleClients.splice(0).map((client) => client.end())),
       },
       "the sentinel watches a file that no process of the node holds": {

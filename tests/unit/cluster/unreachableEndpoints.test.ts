@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
-import { examineEndpoints } from "../../../src/cluster/proxy/unreachableEndpoints.ts";
+import { explainFailure } from "../../../src/cluster/proxy/loginProbe.ts";
+import { endpointRemedy, examineEndpoints } from "../../../src/cluster/proxy/unreachableEndpoints.ts";
 import { planCluster } from "../../../src/plan/planCluster.ts";
 import { parseStackFile } from "../../../src/plan/stackFile/fromFile.ts";
 import { validateSpec } from "../../../src/plan/stackFile/validate.ts";
@@ -22,4 +23,13 @@ test.each([
   expect(examineEndpoints({ plan, containers }, role, port, endpoints)).toMatchObject([
     { ok: false, node: `${role}-b`, detail: `clients cannot connect to 10.0.0.11:${port}: timeout expired` },
   ]);
+});
+
+test.for([
+  [{ code: "53300", routine: "InitPostgres" }, /^make applications close connections/],
+  [{ code: "3D000", routine: "InitPostgres" }, /^see the primary's log/],
+  [{ message: "Connection terminated unexpectedly" }, /restart -t 10 unit-proxy-a/],
+] as const)("the remedy for a login on the Docker host that fails with %j", async ([fields, remedy]) => {
+  const failure = await explainFailure({ ...plan, allow: [] }, "127.0.0.1", Object.assign(new Error(), fields));
+  expect(endpointRemedy(plan, "proxy-a", failure)).toMatch(remedy);
 });
