@@ -27,11 +27,12 @@ export function examineDeployments(evidence: DeploymentEvidence): Finding[] {
       return fault(`configuration files are damaged or missing: ${list(damaged)} (from ${lastUp})`);
     const outdated = findOutdatedFiles(deployment, newest);
     if (outdated.length > 0) return fault(`host ${host} has an older configuration than ${lastUp}: ${list(outdated)}`);
+    // `update` replaces the containers in two runs of `up`, and `up` writes the record after its own verification.
+    if (evidence.isForUp) return [];
     const stale = findStaleContainers(evidence, onHost, newest.image);
     if (stale.length > 0)
       return fail("files", `these containers do not run the image of ${lastUp}: ${list(stale)}`, upRepairs(plan), name);
-    // `up` writes the record after its own verification.
-    if (!evidence.isForUp && record && record.spec !== newestRecord!.spec)
+    if (record && record.spec !== newestRecord!.spec)
       return fault(`host ${host} has an older configuration: the last \`up\` did not reach that host`);
     return [];
   });

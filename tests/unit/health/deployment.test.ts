@@ -33,3 +33,10 @@ test.for<[Partial<typeof current>, string | undefined]>([
   });
   expect(findings).toMatchObject(fault ? [{ detail: fault, node: "arbiter-a", repairedByUp: true }] : []);
 });
+
+test("the first `up` of a rolling update passes, although the proxy still has the old image", () => {
+  const containers = { "proxy-a": { state: "running", image: "old" } };
+  const evidence = { plan, containers, deployments: { "arbiter-a": deployed(current) } };
+  expect(examineDeployments({ ...evidence, isForUp: true })).toEqual([]);
+  expect(examineDeployments(evidence)).toHaveLength(1);
+});
