@@ -205,7 +205,7 @@ const rounds: readonly Round[] = [
           }
         },
         found: {
-          "clients cluster": /app can't log in.*connection slots/,
+          "clients cluster": /app can't log in.*(connection slots|too many clients)/,
         },
         // The count of sessions may be just below the limit at the moment when it is read.
         consequences: ["connections primary"],
