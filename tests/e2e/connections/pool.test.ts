@@ -3,6 +3,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { Witness } from "../../../src/operations/drill/witness.ts";
 import { freePorts, startCluster, type TestCluster } from "../../support/cluster.ts";
 import { other } from "../../support/nodes.ts";
+import { firstRemedy } from "../../support/remedies.ts";
 import { fillBuildCache, rollOut } from "../../support/rollOut.ts";
 import { until } from "../../support/until.ts";
 
@@ -286,8 +287,9 @@ test("status reports a fault for as long as clients wait for a pooled connection
 test("a pooler that is not responding is a fault, with a remedy that works", async () => {
   await cluster.shell("pool", "kill -STOP $(pidof pgbouncer)");
   const { stdout } = await cluster.try("status");
-  expect(stdout).toContain(`docker restart ${cluster.name}-pool`);
-  await cluster.container("pool").handle.restart();
+  const remedy = firstRemedy(stdout)!;
+  expect(remedy).toBe(`docker restart -t 10 ${cluster.name}-pool`);
+  await cluster.paste(remedy);
   expect((await cluster.verify()).ok).toBe(true);
 });
 
