@@ -21,8 +21,13 @@ class PrimaryState(NamedTuple):
 def scan_repository(stanza: str, primary: PrimaryState | None = None) -> dict[str, Any]:
     """Finds the start of the recovery window and any missing files, from listings alone. WAL that the primary retains counts as present."""
     stanza_info = info(stanza)
-    files = set(wal_files(stanza_info).values())
-    backups = stanza_info["backup"]
+    archived, backups = wal_files(stanza_info), stanza_info["backup"]
+    files = set(archived.values())
+    if primary and backups and archived and (history := read_history(stanza_info, primary.timeline)).ancestors:
+        # A file of another timeline does not lead from the newest backup to the present.
+        names = {os.path.basename(path)[:24] for path in archived}
+        needed = range(segment(backups[-1]["archive"]["stop"]) + 1, primary.first_retained)
+        files -= {each for each in needed if history.file(each) not in names}
     # A gap shows only before a later file, so one is added where the archive must end at the earliest.
     if primary:
         files |= {primary.first_retained, *range(primary.first_retained, max(files, default=0))}

@@ -379,7 +379,7 @@ describe("the verification finds each fault for the right reason, and the advise
       const failed = failures(await cluster.verify(), on);
       const expected = all.flatMap(({ found }) => Object.entries(found));
       for (const [finding, reason] of expected) {
-        expect(failed).toMatchObject({ [finding]: expect.stringMatching(reason) });
+        expect(failed, JSON.stringify(failed, null, 2)).toMatchObject({ [finding]: expect.stringMatching(reason) });
       }
       const explained = [...expected.map(([finding]) => finding), ...all.flatMap((fault) => fault.consequences ?? [])];
       expect(Object.entries(failed).filter(([finding]) => !explained.includes(finding))).toEqual([]);

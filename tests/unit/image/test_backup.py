@@ -12,18 +12,23 @@ with mock.patch.dict(
     import last_scan
     import recovery_window
     import take_backup
+    import wal
 
 DAMAGED = "WARN: invalid page checksum found in file pg-2:/data/base/5/6 at page 0"
 
 
 class Window(unittest.TestCase):
-    def scan(self, files: list[int], first_retained: int | None) -> tuple[int | None, list[str]]:
-        """The repository has one backup, which needs segment 3."""
+    def scan(self, files: list[int], first_retained: int | None, fork: int = 0) -> tuple[int | None, list[str]]:
+        """The repository has one backup, which needs segment 3. `files` are of timeline 1, which ends in `fork`."""
         archive = dict.fromkeys(("start", "stop"), "000000010000000000000003")
         backup = {"label": "F", "reference": None, "timestamp": {"stop": 100}, "archive": archive}
-        primary = recovery_window.PrimaryState(1, first_retained) if first_retained else None
+        history = wal.History(2, ((1, fork * wal.SEGMENT + 8),)) if fork else wal.History(1)
+        primary = recovery_window.PrimaryState(history.timeline, first_retained) if first_retained else None
         with mock.patch.multiple(
-            recovery_window, info=lambda _: {"backup": [backup]}, wal_files=lambda _: dict(enumerate(files))
+            recovery_window,
+            info=lambda _: {"backup": [backup]},
+            wal_files=lambda _: {wal.file_name(1, each): each for each in files},
+            read_history=lambda *_: history,
         ):
             scan = recovery_window.scan_repository("shop", primary)
         return scan["since"], scan["missing"]
@@ -35,6 +40,10 @@ class Window(unittest.TestCase):
     def test_an_archive_that_ends_too_early_has_no_window(self) -> None:
         self.assertEqual(self.scan([3, 4], 6), (None, ["1 WAL file is missing, 0000000000000005"]))
         self.assertEqual(self.scan([], None), (None, ["1 WAL file is missing, 0000000000000003"]))
+
+    def test_a_file_of_the_previous_timeline_does_not_fill_a_gap(self) -> None:
+        self.assertEqual(self.scan([3, 4, 5], 5, fork=5), (100, []))
+        self.assertEqual(self.scan([3, 4, 5], 6, fork=5), (None, ["1 WAL file is missing, 0000000000000005"]))
 
     def test_an_old_scan_or_one_of_another_repository_does_not_count(self) -> None:
         scan = {"location": "here", "expires": 200}
