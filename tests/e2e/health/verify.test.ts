@@ -208,7 +208,8 @@ const rounds: readonly Round[] = [
           "clients cluster": /app can't log in.*(connection slots|too many clients)/,
         },
         // The count of sessions may be just below the limit at the moment when it is read.
-        consequences: ["connections primary"],
+        // The checks run in parallel, and may use up the superuser's reserved connections too.
+        consequences: ["connections primary", "extensions primary", "declared cluster"],
         repair: () => Promise.all(idleClients.splice(0).map((client) => client.end())),
       },
       "the sentinel watches a file that no process of the node holds": {
