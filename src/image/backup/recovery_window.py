@@ -24,9 +24,11 @@ def scan_repository(stanza: str, primary: PrimaryState | None = None) -> dict[st
     archived, backups = wal_files(stanza_info), stanza_info["backup"]
     files = set(archived.values())
     if primary and backups and archived and (history := read_history(stanza_info, primary.timeline)).ancestors:
-        # A file of another timeline does not lead from the newest backup to the present.
+        # A file of another timeline does not lead from a backup to the present.
         names = {os.path.basename(path)[:24] for path in archived}
-        needed = range(segment(backups[-1]["archive"]["stop"]) + 1, primary.first_retained)
+        stops = [each["archive"]["stop"] for each in backups]
+        first = next((name for name in stops if history.file(segment(name)) == name), stops[-1])
+        needed = range(segment(first) + 1, primary.first_retained)
         files -= {each for each in needed if history.file(each) not in names}
     # A gap shows only before a later file, so one is added where the archive must end at the earliest.
     if primary:
