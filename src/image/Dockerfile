@@ -13,9 +13,10 @@ ENV LANG=C.UTF-8 \
 # The time of the last package update. `npm run update` sets it, which invalidates the build cache from here on.
 ARG UPDATED
 
-# Debian has one PostgreSQL version; the others come from PGDG. Patroni and pgBackRest come from there only for versions that are newer
-# than Debian's packages of them. Some of the default extensions may have no package for a new version yet.
+# Debian has one PostgreSQL version; the others come from PGDG. pgBackRest comes from there only for versions that are newer
+# than Debian's package of it. Some of the default extensions may have no package for a new version yet.
 # The second dist-upgrade is for pinned packages that are already installed. Until its release, a version's libpq5 is in a component of its own.
+# Patroni is pinned to one upstream release, in its newest package revision. PGDG's archive keeps every release.
 # Since PostgreSQL 18, JIT compilation is a separate package.
 # A fixed uid, so that volumes keep their owner when the image is rebuilt. Debian's default cluster is not created.
 # tzdata-legacy: clients still send names such as US/Eastern. en_US.UTF-8: dumps made with the official image name it.
@@ -27,23 +28,33 @@ RUN groupadd --system --gid 999 postgres \
  && apt-get install -y --no-install-recommends postgresql-common ca-certificates locales tzdata-legacy \
  && localedef -i en_US -f UTF-8 en_US.UTF-8 \
  && sed -i "s/^#\?create_main_cluster.*/create_main_cluster = false/" /etc/postgresql-common/createcluster.conf \
+ && release=$(. /etc/os-release && echo "$VERSION_CODENAME-pgdg") \
+ && patroni=$([ "$POSTGRES_VERSION" -le 18 ] && echo 4.0.7 || echo 4.1.5) \
+ && echo "$patroni" > /usr/local/share/patroni-version \
+ && printf "Package: %s\nPin: %s\nPin-Priority: %s\n\n" patroni "version $patroni-*" 1001 "*" "origin apt-archive.postgresql.org" -1 \
+      > /etc/apt/preferences.d/patroni \
  && if ! apt-cache show "postgresql-${POSTGRES_VERSION}" > /dev/null 2>&1; then \
-      release=$(. /etc/os-release && echo "$VERSION_CODENAME-pgdg"); \
-      tools=$([ "$POSTGRES_VERSION" -le 18 ] || echo patroni pgbackrest postgresql-common postgresql-client-common); \
+      tools=$([ "$POSTGRES_VERSION" -le 18 ] || echo pgbackrest postgresql-common postgresql-client-common); \
       printf "Package: %s\nPin: release n=$release\nPin-Priority: %s\n\n" \
         "*" -1 "postgresql-${POSTGRES_VERSION}* postgresql-client-${POSTGRES_VERSION} libpq5 $tools" 600 \
         > /etc/apt/preferences.d/pgdg; \
       /usr/share/postgresql-common/pgdg/apt.postgresql.org.sh -y ${tools:+-c "$POSTGRES_VERSION"}; \
       apt-get dist-upgrade -y --no-install-recommends; \
     fi \
+ && if ! apt-cache show patroni | grep -q "^Version: $patroni-"; then \
+      echo "deb [signed-by=/usr/share/postgresql-common/pgdg/apt.postgresql.org.gpg]" \
+        "https://apt-archive.postgresql.org/pub/repos/apt $release-archive main" > /etc/apt/sources.list.d/pgdg-archive.list; \
+      apt-get update; \
+    fi \
  && apt-get install -y --no-install-recommends \
-      "postgresql-${POSTGRES_VERSION}" patroni python3-etcd etcd-server etcd-client haproxy pgbackrest pgbouncer zstd curl socat \
+      "postgresql-${POSTGRES_VERSION}" "patroni=$patroni-*" python3-etcd etcd-server etcd-client haproxy pgbackrest pgbouncer zstd curl socat \
  && apt-cache pkgnames "postgresql-${POSTGRES_VERSION}-" | grep -Ex '[a-z]+-[0-9]+-(cron|jit|partman|pgaudit|pgvector|repack|wal2json)' \
     | xargs apt-get install -y --no-install-recommends \
+ && rm -f /etc/apt/sources.list.d/pgdg-archive.list \
  && rm -rf /var/lib/apt/lists/* /var/lib/postgresql/* /var/lib/etcd /var/cache/apt/* /var/log/apt /var/log/dpkg.log \
  && install -d -o postgres -g postgres -m 0700 \
       /var/lib/postgresql /var/lib/etcd /var/lib/pgbackrest /etc/postgres-cluster /run/postgres-cluster /run/postgresql /usr/local/share/trial \
- && for program in arbiter backup clone node notify pool reconnect rewind seed survey; do \
+ && for program in arbiter backup clone node notify pool reconnect seed survey; do \
       ln -s "../lib/postgres-cluster/$program.py" "/usr/local/bin/$program"; \
     done
 
@@ -81,7 +92,7 @@ RUN initdb --no-sync --no-instructions --auth=peer -D /usr/local/share/trial
 COPY --chmod=644 */*.lua /usr/local/share/
 # Tells HAProxy's configuration that sessions.lua has the action `confirm-standby`.
 ENV CONFIRMS_STANDBYS=1
-COPY --chmod=755 node/postgres-alive node/memory-bound node/initdb-ahead /usr/local/bin/
+COPY --chmod=755 node/postgres-alive node/memory-bound node/initdb-ahead node/rewind /usr/local/bin/
 COPY --chmod=755 */*.py /usr/local/lib/postgres-cluster/
 # Containers cannot write there, and would compile the modules at every start.
 USER root

@@ -1,7 +1,6 @@
 import { join } from "node:path";
 import Docker from "dockerode";
 import { baseImageVariable, buildImage } from "../../src/docker/buildImage.ts";
-import { imageId } from "../../src/docker/images.ts";
 import { defaultVersion } from "../../src/model/postgres/versions.ts";
 
 /** The PostgreSQL version that the next Debian packages. */
@@ -22,6 +21,6 @@ export async function newerDebian(version = packaged): Promise<string> {
   const name = `postgres-cluster-newer-debian${version > packaged ? `-${version}` : ""}`;
   const buildArgs = { EXPERIMENTAL: version > packaged ? `${version}` : "" };
   const build = { context: join(import.meta.dirname, "newerDebian"), buildArgs };
-  if ((await imageId(engine, name)) === undefined) await buildImage(engine, { name, build }, () => {});
+  await buildImage(engine, { name, build }, () => {});
   return name;
 }

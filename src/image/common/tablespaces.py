@@ -11,7 +11,7 @@ import shutil
 import tempfile
 from collections.abc import Collection
 
-from programs import run
+from programs import Failure, run
 
 HOME = "/var/lib/postgresql"
 
@@ -98,3 +98,13 @@ def clear(folders: list[str], volume: str) -> None:
     for folder in folders:
         for content in glob.glob(f"{glob.escape(folder)}/PG_*"):
             shutil.rmtree(content)
+
+
+def create_missing_folders(data: str, primary: str) -> None:
+    """Creates the primary's tablespace directories before a standby starts: it would crash when it replays `create
+    tablespace` without them. If the primary does not respond, the standby starts anyway, since it may have them all."""
+    # A missing directory that had data is not recreated: an empty one would hide the loss.
+    known = map(os.readlink, links(data))
+    with contextlib.suppress(Failure, OSError):  # PostgreSQL reports a missing directory
+        for folder in {*locations(primary)} - {*known}:
+            os.makedirs(folder, mode=0o700, exist_ok=True)

@@ -12,7 +12,6 @@ import sys
 import threading
 from typing import Any
 
-import yaml
 from container_init import run_as_init
 from files import read_text
 from programs import NO_TIMEOUTS
@@ -27,7 +26,8 @@ LINKS = {"/run/postgresql/patroni": CONFIG, "/run/postgresql/pgbackrest": "/etc/
 
 def start_server(pipe: Any, command: list[str], environment: dict[str, str]) -> None:
     """Replaces Patroni's `pg_ctl_start`. Patroni runs that function in a new process, which first imports the function's module. Importing
-    Patroni's takes half a second per start, so this function is here, and this file imports Patroni only as the main program."""
+    Patroni's takes half a second, for which writes pause when the primary restarts. So this function is here,
+    and this file imports Patroni only as the main program."""
     os.setsid()
     try:
         pipe.send(subprocess.Popen(command, env=environment).pid)
@@ -63,8 +63,6 @@ if __name__ == "__main__":
             os.symlink(target, link)
     if os.getpid() == 1:
         run_as_init(["env", f"PGOPTIONS={NO_TIMEOUTS}", "nice", "pgbackrest", "server"])
-    # Parsing Patroni's list of PostgreSQL parameters takes a quarter of its start time, unless the C parser does it.
-    yaml.SafeLoader = yaml.CSafeLoader
     import patches
     from temp_file_guard import watch_temp_files
     from wal_directory import split_hard_links
@@ -72,8 +70,5 @@ if __name__ == "__main__":
     prepare_data_directory(DATA)
     split_hard_links(f"{DATA}/pg_wal")
     threading.Thread(target=watch_temp_files, args=(DATA,), daemon=True).start()
-    patches.apply(start_server)
     sys.argv[1:] = [CONFIG]
-    from patroni.__main__ import main
-
-    main()
+    patches.run_patroni(CONFIG, start_server)

@@ -10,7 +10,6 @@ from typing import Any
 import psycopg2
 from archive_slot import ensure_archive_slot, read_slot_state, retain_all_wal
 from local_server import connect_local, signal_archiver
-from patching import before_slot_sync, wrap
 from wal import ARCHIVE_SLOT, SEGMENT
 from wal_directory import mark_inherited_ready
 
@@ -27,10 +26,6 @@ class ArchiveTakeover:
         self.server = server
         self.changes = 0
         self.has_backups = True
-
-    def apply(self) -> None:
-        wrap(self.server, "call_nowait", self.call_and_take_over)
-        before_slot_sync(self.server, f"slot {ARCHIVE_SLOT}", self.drop_unused_slot)
 
     def drop_unused_slot(self, cluster: Any) -> None:
         """Drops the slot if backups are off, since nothing advances it then. Patroni would drop only slots that existed when it last listed

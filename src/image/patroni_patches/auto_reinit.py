@@ -5,12 +5,10 @@ import logging
 import os
 import re
 import select
-from collections.abc import Callable
 from typing import Any
 
 import psycopg2
 from local_server import children
-from patching import expect, wrap
 from psycopg2 import extras
 from upstream_member import upstream_member
 from wal import SEGMENT, as_lsn, newest_timeline, position, segment
@@ -46,11 +44,7 @@ class AutoReinit:
         self.ha, self.server = patroni.ha, patroni.postgresql
         self.cycles, self.state = 0, ""
 
-    def apply(self) -> None:
-        expect(self.ha, "reinitialize")
-        wrap(self.ha, "follow", self.follow)
-
-    def follow(self, follow: Callable[..., str], *arguments: Any, **options: Any) -> str:
+    def start_if_needed(self) -> str | None:
         self.cycles = self.cycles + 1 if self.is_stalled() and self.server.state == self.state else 0
         self.state = self.server.state
         if self.cycles > self.max_cycles:
@@ -60,7 +54,7 @@ class AutoReinit:
                     self.ha.reinitialize()
                     or "the primary no longer has the WAL that this standby needs: cloning it again"
                 )
-        return follow(*arguments, **options)
+        return None
 
     def is_stalled(self) -> bool:
         if not upstream_member(self.ha) or self.ha.is_paused():

@@ -21,14 +21,11 @@ from typing import Any
 
 from files import read_text
 from outdated_data import OutdatedData
-from patching import wrap
 from patroni import global_config
 from patroni.dcs import Cluster
 from site_topology import topology
 
 MEMBERS = "/etc/postgres-cluster/members.json"
-# Interval of the HA loop while there is no database yet.
-POLL_SECONDS = 0.2
 # How long to wait even for a node that is not required: all may be starting at once, and the previous primary may have extra WAL.
 GRACE_SECONDS = 10
 logger = logging.getLogger(__name__)
@@ -56,16 +53,6 @@ class BootstrapElection:
         self.missing: list[str] = []
         self.since: float | None = None
 
-    def apply(self) -> None:
-        ha = self.ha
-        wrap(ha, "load_cluster_from_dcs", self.load_cluster)
-        wrap(ha, "watch", self.watch_faster)
-        wrap(ha, "bootstrap", lambda bootstrap: self.reason_to_delay_initdb() or bootstrap())
-        wrap(ha, "is_healthiest_node", self.is_elected)
-        wrap(ha, "is_failover_possible", self.is_failover_allowed)
-        wrap(self.patroni.dcs, "touch_member", self.touch_member)
-        self.data.apply()
-
     def load_cluster(self, load: Callable[[], None]) -> None:
         was_leader = self.ha.is_leader()
         load()
@@ -79,16 +66,8 @@ class BootstrapElection:
         has_won = is_healthiest() if self.is_patronis_decision() else self.has_most_wal()
         return has_won and self.data.may_lead()
 
-    def watch_faster(self, watch: Callable[[float], bool], timeout: float) -> bool:
-        """Wraps `Ha.watch`. Patroni's interval of one second would delay each step of a new cluster."""
-        cluster = self.ha.cluster
-        if not (cluster and cluster.is_unlocked() and self.patroni.postgresql.data_directory_empty()):
-            return watch(timeout)
-        watch(min(timeout, POLL_SECONDS))
-        return True
-
-    def is_failover_allowed(self, is_failover_possible: Callable[..., bool], **options: Any) -> bool:
-        return (self.has_run or self.ha.is_synchronous_mode()) and is_failover_possible(**options)
+    def is_failover_allowed(self) -> bool:
+        return self.has_run or self.ha.is_synchronous_mode()
 
     def touch_member(self, touch: Callable[[dict[str, Any]], bool], data: dict[str, Any]) -> bool:
         """Publishes whether this node has data, and which nodes it waits for. `patronictl list` shows the latter as a tag."""

@@ -1,10 +1,14 @@
 #!/usr/bin/python3
-"""Fails the image build if Patroni's version is not supported, or if a patch does not apply (see `patching`).
+"""Fails the image build if Patroni is not the pinned release, or if a patch does not apply (see `patching` and `assumptions`).
 
 Creates a patched Patroni with its own etcd, as a node does, and exits where the HA loop would start.
 """
 
 import faulthandler
+import inspect
+import pkgutil
+from collections.abc import Callable
+from typing import Any
 import logging
 import os
 import re
@@ -15,21 +19,24 @@ import time
 import urllib.request
 
 import yaml
-from files import write_text
-from patching import IncompatiblePatroni, replace
+from assumptions import ASSUMPTIONS
+from fast_failover import check_sync_condition
+from files import read_text, write_text
+from patching import IncompatiblePatroni, applied
 from patroni.version import __version__
 
-# From the first version up to, but excluding, the second. docs/reference/patroni-patches.md says how to extend the range.
-SUPPORTED = ("4.0.7", "4.2")
 ETCD = "127.0.0.1:2379"
 TIMEOUT = 120  # seconds for the whole check
 
 
-def is_supported(version: str) -> bool:
-    first, found, end = (
-        [int(part) for part in re.findall(r"\d+", each)] for each in (SUPPORTED[0], version, SUPPORTED[1])
-    )
-    return first <= found < end
+def check_assumptions() -> None:
+    """Reads Patroni's source, so it must run before the patches are applied."""
+    for site, assumption in ASSUMPTIONS.items():
+        name, expected = assumption.split(": ")
+        source = inspect.getsource(pkgutil.resolve_name(f"patroni.{name}"))
+        words = iter(re.findall(r"\w+", re.sub(r'(?s)""".*?"""|# [^\n]*', "", source)))
+        if not all(word in words for word in expected.split()):
+            raise IncompatiblePatroni(f"the patch of {site} assumes that {name} has, in this order: {expected}")
 
 
 def configure(folder: str) -> str:
@@ -57,29 +64,30 @@ def await_etcd(etcd: subprocess.Popen[bytes]) -> None:
     sys.exit(f"etcd exited with code {etcd.returncode}")
 
 
-def start_patroni(path: str) -> None:
-    """Applies all patches. Raises any error that would keep a node from starting."""
+def start_patroni(path: str, run: Callable[[Any], None]) -> None:
+    """Applies all patches, and calls `run` instead of the HA loop. Raises what would keep a node from starting."""
     import patches
-    from fast_failover import check_sync_condition
     from patroni.__main__ import Patroni, patroni_main
 
-    replace(Patroni, "run", check_sync_condition)
-    replace(Patroni, "shutdown", lambda _: None)
+    for name, function in (("run", run), ("shutdown", lambda _: None)):
+        setattr(Patroni, name, function)
     patches.apply(lambda _pipe, _command, _environment: None)
     patroni_main(path)
+    sites = [each.name for each in applied]
+    if wrong := [name for name in {*sites, *ASSUMPTIONS} if sites.count(name) != 1 or name not in ASSUMPTIONS]:
+        raise IncompatiblePatroni(f"not patched exactly once, or without an assumption: {', '.join(wrong)}")
 
 
 def main() -> int:
-    if not is_supported(__version__):
-        needed = f"the patches need at least {SUPPORTED[0]} and less than {SUPPORTED[1]}"
-        advice = "Update postgres-cluster, or use a base image with a supported Patroni"
-        print(f"Patroni {__version__} is not supported: {needed}. {advice}.", file=sys.stderr, flush=True)
+    if __version__ != (pinned := read_text("/usr/local/share/patroni-version").strip()):
+        print(f"Patroni {__version__} is installed, but the patches need {pinned}.", file=sys.stderr, flush=True)
         return 1
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as folder:
         etcd = subprocess.Popen(["etcd", "--data-dir", f"{folder}/etcd", "--log-level", "error"])
         try:
             await_etcd(etcd)
-            start_patroni(configure(folder))
+            check_assumptions()
+            start_patroni(configure(folder), check_sync_condition)
         except (IncompatiblePatroni, AttributeError, ImportError, TypeError) as error:
             print(f"Patroni {__version__} is incompatible with a patch: {error}", file=sys.stderr, flush=True)
             return 1

@@ -7,18 +7,12 @@ the disconnected standby and the primary have.
 from collections.abc import Callable
 from typing import Any
 
-from patching import expect, wrap
-
 
 class DisconnectedStandbys:
     def __init__(self, server: Any) -> None:
         self.server = server
         # By timeline and standby: the end of the WAL when the standby was first seen disconnected.
         self.ends: dict[tuple[int, str], int] = {}
-
-    def apply(self) -> None:
-        expect(self.server, "pg_stat_replication", "last_operation", "get_primary_timeline")
-        wrap(self.server.sync_handler, "current_state", self.keep_votes)
 
     def keep_votes(self, current_state: Callable[[Any], Any], cluster: Any) -> Any:
         """Wraps `SyncHandler.current_state`. Patroni gives votes to the `active` standbys; a commit waits for `numsync` of those in `sync`."""

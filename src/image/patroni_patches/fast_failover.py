@@ -22,7 +22,6 @@ from patching import IncompatiblePatroni, add_endpoint, expect, wrap
 from patroni.api import RestApiHandler
 from patroni.dcs import Leader
 from patroni.exceptions import DCSError
-from patroni.ha import _MemberStatus
 from role_endpoint import fetch_role
 from upstream import Upstream
 
@@ -81,12 +80,12 @@ class Heartbeat:
 
 
 class FastFailover:
-    def __init__(self, patroni: Any, silence: float) -> None:
+    def __init__(self, patroni: Any) -> None:
         self.patroni, self.ha, self.dcs = patroni, patroni.ha, patroni.dcs
         self.name = patroni.postgresql.name
         self.keys = LeaderKeys(lambda: hosts_in(patroni.config["etcd3"]), self.dcs.leader_path, self.dcs.sync_path)
         self.upstream = Upstream()
-        self.heartbeat = Heartbeat(silence)
+        self.heartbeat = Heartbeat(patroni.config["succession"]["silence"])
         self.left = ""  # the name of the primary that is being replaced
         self.since = 0.0
 
@@ -185,12 +184,10 @@ class FastFailover:
         ha = self.ha
         wrap(self.patroni.postgresql.config, "build_recovery_params", self.trust_only_the_primary)
         wrap(self.dcs._client, "call_rpc", self.compare_sync)
-        wrap(ha, "is_healthiest_node", self.unless_replaced)
         wrap(ha, "update_failsafe", self.refuse_failsafe)
-        wrap(ha, "fetch_node_status", self.skip_fenced_primary)
         expect(ha._failsafe, "set_is_active")
-        expect(_MemberStatus, "unknown")
         add_endpoint(RestApiHandler, "succession", self.check_etcd)
+        threading.Thread(target=self.run, daemon=True).start()
 
     def check_etcd(self) -> dict[str, str | None]:
         """`GET /succession`, for `verify`. Fast failover depends on its own etcd connection, whose failure Patroni would not report."""
@@ -217,23 +214,19 @@ class FastFailover:
             add_sync_condition(fields, self.keys, str(sync.version), value)
         return call(method, fields, retry)
 
-    def unless_replaced(self, is_healthiest: Callable[[], bool]) -> bool:
-        if self.patroni.postgresql.is_primary() and not self.ha.is_paused():
-            try:
-                sync = self.keys.read().sync
-            except OSError as error:
-                raise DCSError(str(error)) from error  # the error that Patroni handles
-            if sync and rule.was_replaced(sync, self.name):
-                return False
-        return is_healthiest()
+    def was_replaced(self) -> bool:
+        """Whether this node is a fenced primary, which must not be elected."""
+        if not self.patroni.postgresql.is_primary() or self.ha.is_paused():
+            return False
+        try:
+            sync = self.keys.read().sync
+        except OSError as error:
+            raise DCSError(str(error)) from error  # the error that Patroni handles
+        return sync is not None and rule.was_replaced(sync, self.name)
 
     def refuse_failsafe(self, update: Callable[[dict[str, Any]], Any], data: dict[str, Any]) -> Any:
         """In failsafe mode, a primary without etcd continues if all other nodes agree. A node that has left it must not agree."""
         return update(data) if self.upstream.trusts(data["name"]) else "does not follow this leader"
-
-    def skip_fenced_primary(self, fetch: Callable[[Any], Any], member: Any) -> Any:
-        """Otherwise the election would wait for a response from the primary that is being replaced."""
-        return _MemberStatus.unknown(member) if self.left == member.name else fetch(member)
 
 
 def add_sync_condition(transaction: dict[str, Any], keys: LeaderKeys, revision: str, value: dict[str, Any]) -> None:
@@ -268,12 +261,3 @@ def check_sync_condition(patroni: Any) -> None:
         results.append(bool(dcs.attempt_to_acquire_leader()))
     if results != [False, True]:
         raise IncompatiblePatroni("taking the leader key does not depend on /sync")
-
-
-def start_fast_failover(patroni: Any) -> None:
-    """Starts fast failover if Patroni's configuration has `succession: { silence: seconds }`."""
-    settings = patroni.config.get("succession")
-    if settings:
-        failover = FastFailover(patroni, settings["silence"])
-        failover.apply()
-        threading.Thread(target=failover.run, daemon=True).start()

@@ -16,7 +16,6 @@ from etcd_gateway import decode
 from files import read_text, write_text
 from monotonic_clock import clock
 from newer_wal import find_newer_wal
-from patching import expect, wrap
 from patroni.dcs import slot_name_from_member_name
 from patroni.exceptions import DCSError
 from programs import Failure
@@ -98,10 +97,6 @@ class OutdatedData:
         # As etcd had them when this node started: the end of the cluster's WAL, and how much of it this node had flushed.
         self.recorded: WalEnd | None = None
         self.flushed = 0
-
-    def apply(self) -> None:
-        expect(self.ha, "_crash_recovery_started", "release_leader_key_voluntarily", "update_lock", "has_lock")
-        wrap(self.ha, "recover", self.recover)
 
     # ---- The comparison, once in each cycle of the HA loop
 

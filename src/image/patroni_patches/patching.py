@@ -7,16 +7,27 @@ it is called. Here both raise IncompatiblePatroni, which fails the image build (
 import dis
 import inspect
 import json
-import logging
 import sys
 import time
 from collections.abc import Callable
 from types import CodeType
-from typing import Any
+from typing import Any, NamedTuple
 
 
 class IncompatiblePatroni(Exception):
     """This version of Patroni does not match what a patch expects."""
+
+
+class Site(NamedTuple):
+    """An attribute of Patroni that a patch has replaced. `name` is its key in `assumptions`."""
+
+    name: str
+    owner: Any
+    attribute: str
+    original: Any
+
+
+applied: list[Site] = []
 
 
 def wrap(owner: Any, name: str, wrapper: Callable[..., Any]) -> None:
@@ -39,6 +50,7 @@ def replace(owner: Any, name: str, new: Any) -> None:
     if callable(original) != callable(new) or callable(new) and not signatures_match(original, new):
         raise IncompatiblePatroni(f"{describe(owner)}.{name} has another signature than its patch")
     setattr(owner, name, new)
+    applied.append(Site(f"{describe(owner).split('.')[-1]}.{name}", owner, name, original))
 
 
 class PatchedTime:
@@ -63,27 +75,13 @@ def replace_sleep(module: Any, function: str, sleep: Callable[[float], None]) ->
     if calls != 1:
         raise IncompatiblePatroni(f"{describe(module)}.{function} has {calls} calls of time.sleep instead of one")
     if not isinstance(module.time, PatchedTime):
-        replace(module, "time", PatchedTime(module.time))
+        module.time = PatchedTime(module.time)
     module.time.sleeps[function] = sleep
+    applied.append(Site(f"sleep in {function.replace('.<locals>', '')}", module.time.sleeps, function, time.sleep))
 
 
 def nested_code(code: CodeType) -> list[CodeType]:
     return [code, *(inner for each in code.co_consts if isinstance(each, CodeType) for inner in nested_code(each))]
-
-
-def before_slot_sync(server: Any, label: str, hook: Callable[[Any], None]) -> None:
-    """Calls `hook(cluster)` before Patroni synchronizes its slots, which is every second. Errors, as from a stopping server, are only
-    logged: an exception here would make the primary demote itself."""
-
-    def hook_and_sync(sync: Callable[[Any, Any], Any], cluster: Any, tags: Any) -> Any:
-        try:
-            hook(cluster)
-        except Exception as error:
-            logging.getLogger(__name__).warning("%s: %s", label, error)
-        return sync(cluster, tags)
-
-    expect(server.slots_handler, "_query")
-    wrap(server.slots_handler, "sync_replication_slots", hook_and_sync)
 
 
 def add_endpoint(api: Any, name: str, get_body: Callable[[], Any], method: str = "GET") -> None:

@@ -15,7 +15,6 @@ from typing import Any
 import psutil
 from draining import drain, still_primary
 from local_server import archivers, children, connect_local, signal_archiver, wait_for_exit
-from patching import wrap
 
 ARCHIVE_TIMEOUT = 2  # seconds for a reachable repository
 SEND_TIMEOUT = 0.5  # seconds for standbys to receive the last WAL
@@ -23,82 +22,48 @@ CONFIRM_TIMEOUT = 2  # seconds for all other WAL readers to confirm it
 EXIT_TIMEOUT = 10  # seconds for the server to exit, once a standby has its last WAL
 
 
-def drain_before_stop(patroni: Any) -> None:
-    """Hooks into the notification that Patroni sends, and waits for, before it stops a primary. It was made for Citus' coordinator."""
+def drain_and_stop(stop: Callable[..., Any], self: Any, *arguments: Any, **options: Any) -> Any:
+    """Wraps `Postgresql.stop`. Patroni passes `before_shutdown` only when it stops a primary gracefully."""
+    original = options.get("before_shutdown")
 
-    def drain_and_notify(notify: Callable[[str], None], event: str) -> None:
-        if event == "before_demote":
+    def before_shutdown() -> None:
+        if original:
             try:
-                drain(connect_local().cursor(), patroni.postgresql.is_running())
+                drain(connect_local().cursor(), self.is_running())
             except Exception as error:  # the server must stop, whatever the error
                 print(f"pool: cannot drain connections, stopping anyway: {error}", flush=True)
-            finally:
-                still_primary.clear()
-        notify(event)
-
-    def stay_primary_and_stop(stop: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
-        """Keeps reporting `primary` while Patroni writes a checkpoint before the stop, so that clients continue."""
-        if options.get("before_shutdown"):
-            still_primary.set()
-        try:
-            return stop(*arguments, **options)
-        finally:
             still_primary.clear()
+            original()
+        # PostgreSQL waits for each CDC client to confirm everything, which some never do. Their slots retain the rest.
+        threading.Thread(target=stop_senders, args=(self.is_running(), False), daemon=True).start()
 
-    wrap(patroni.ha, "notify_mpp_coordinator", drain_and_notify)
-    wrap(patroni.postgresql, "stop", stay_primary_and_stop)
-
-
-def release_leader_key_early(patroni: Any) -> None:
-    server = patroni.postgresql
-
-    def is_possible_soon(is_possible: Callable[..., bool], *, cluster_lsn: int = 0, **options: Any) -> bool:
-        """With `cluster_lsn`, the caller is a primary that has written its last WAL and is still running. Waiting for the standbys to
-        receive that WAL is faster than querying them for it."""
-        if cluster_lsn:
-            await_senders(server)
-        while not is_possible(cluster_lsn=cluster_lsn, **options):
-            if not cluster_lsn or not server.is_running():
-                return False
-            time.sleep(0.1)
-        stopping = cluster_lsn and server.is_running()
-        if stopping:
-            threading.Thread(target=stop_archiver, args=(stopping,), daemon=True).start()
-            # An unreachable standby would delay this node's restart as a standby, for which the new primary's commits may wait.
-            threading.Thread(target=stop_senders, args=(stopping, True), daemon=True).start()
-            threading.Thread(target=force_exit, args=(stopping,), daemon=True).start()
-        return True
-
-    def stop_without_cdc_clients(stop: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
-        """PostgreSQL does not stop until each CDC client has confirmed everything, which some never do. Their slots retain what they lack."""
-
-        def before_shutdown() -> None:
-            if original := options.get("before_shutdown"):
-                original()
-            threading.Thread(target=stop_senders, args=(server.is_running(), False), daemon=True).start()
-
-        return stop(*arguments, **{**options, "before_shutdown": before_shutdown})
-
-    def demote_without_archiver(demote: Callable[[str], Any], mode: str) -> Any:
-        """Archiving the last file would take a quarter of a second of CPU time while clients wait. After SIGTERM, the archiver idles until
-        the server stops; if that takes over a minute, a new archiver starts."""
-        if mode == "graceful":
-            signal_archiver(server.is_running(), signal.SIGTERM)
-        return demote(mode)
-
-    wrap(patroni.ha, "is_failover_possible", is_possible_soon)
-    wrap(server, "stop", stop_without_cdc_clients)
-    wrap(patroni.ha, "demote", demote_without_archiver)
+    if original:
+        still_primary.set()  # clients continue while Patroni writes a checkpoint
+    try:
+        return stop(self, *arguments, **{**options, "before_shutdown": before_shutdown})
+    finally:
+        still_primary.clear()
 
 
-def close_api_on_shutdown(patroni: Any) -> None:
+def await_successor(server: Any, is_failover_possible: Callable[[], bool]) -> bool:
+    """For a primary that has written its last WAL. Waiting for the standbys to receive it is faster than polling them."""
+    await_senders(server)
+    while not is_failover_possible():
+        if not server.is_running():
+            return False
+        time.sleep(0.1)
+    if stopping := server.is_running():
+        threading.Thread(target=stop_archiver, args=(stopping,), daemon=True).start()
+        # An unreachable standby would delay this node's restart as a standby, for which the new primary's commits may wait.
+        threading.Thread(target=stop_senders, args=(stopping, True), daemon=True).start()
+        threading.Thread(target=force_exit, args=(stopping,), daemon=True).start()
+    return True
+
+
+def close_api(shut_down: Callable[[Any], None], self: Any) -> None:
     """Patroni stops responding at shutdown but leaves its port open, so the nodes that hold the election would wait for it."""
-
-    def shut_down_and_close(shut_down: Callable[[], None]) -> None:
-        shut_down()
-        patroni.api.server_close()
-
-    wrap(patroni.api, "shutdown", shut_down_and_close)
+    shut_down(self)
+    self.server_close()
 
 
 def await_senders(server: Any) -> None:

@@ -24,7 +24,6 @@ from local_server import children
 from patching import wrap
 from programs import Failure
 from repository import archive_entries, raw_info
-from standby_sessions import without_clients
 from wal import newest_timeline
 from wal_directory import copy_partial_segments
 
@@ -64,7 +63,6 @@ class UnusedTimeline:
 
     def apply(self) -> None:
         wrap(self.server, "start", self.release_and_start)
-        wrap(self.server, "promote", self.reserve_and_promote)
         wrap(self.patroni.dcs, "set_history_value", self.write_if_changed)
         threading.Thread(target=self.poll_repository, daemon=True).start()
 
@@ -73,7 +71,7 @@ class UnusedTimeline:
             release(self.folder)
         return start(*arguments, **options)
 
-    def reserve_and_promote(self, promote: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
+    def skip_used_timelines(self) -> None:
         # etcd may also know a timeline that only a since abandoned node had.
         taken = max(self.taken, self.patroni.ha.cluster.timeline if self.patroni.ha.cluster else 1)
         if self.archives() and not self.has_response.wait(max(0, self.deadline - time.monotonic())):
@@ -82,8 +80,6 @@ class UnusedTimeline:
         # The promotion must proceed even if this fails.
         with contextlib.suppress(OSError):
             reserve(self.folder, taken)
-        with without_clients(self.server.is_running()):
-            return promote(*arguments, **options)
 
     def claim_next_timeline(self, taken: int) -> int:
         """Records in etcd the timeline that this promotion begins. Patroni records it only afterwards. If this node died in between,

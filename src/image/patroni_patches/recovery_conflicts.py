@@ -12,11 +12,9 @@ import os
 import signal
 import threading
 import time
-from collections.abc import Callable
 from typing import Any
 
 from lock_queues import REPLAY_BLOCKERS
-from patching import add_endpoint, wrap
 from upstream_member import upstream_member
 
 POLL_SECONDS = 0.02
@@ -39,19 +37,6 @@ class RecoveryConflicts:
     def __init__(self, patroni: Any) -> None:
         self.ha, self.server = patroni.ha, patroni.postgresql
         self.cycle_began = threading.Event()
-
-    def apply(self, api: Any) -> None:
-        """`POST /unblock` is for a switchover, whose candidate catches up while the primary still accepts writes."""
-        wrap(self.ha, "load_cluster_from_dcs", self.load_and_wake)
-        add_endpoint(api, "unblock", self.terminate_blockers, "POST")
-        threading.Thread(target=self.watch, daemon=True).start()
-
-    def load_and_wake(self, load: Callable[[], None]) -> None:
-        """Patroni loads the cluster every second, and at once when the leader changes."""
-        try:
-            load()
-        finally:
-            self.cycle_began.set()
 
     def watch(self) -> None:
         last_error = ""

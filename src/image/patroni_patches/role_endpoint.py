@@ -13,7 +13,6 @@ from declared_hosts import UNDECLARED, is_declared
 from draining import still_primary
 from local_server import connect_local
 from monotonic_clock import clock
-from patching import wrap
 from replay_lag import REPLAYED, ReplayLag
 from standby_sessions import promoting
 from wal import EMPTY_COMMIT
@@ -47,8 +46,7 @@ class PrimaryCheck:
         renewed = ha._leader_expiry - self.patroni.dcs.ttl
         if not ha.is_leader():
             return False
-        decided_by_lease = not self.patroni.config.get("succession") or not ha.sync_mode_is_active()
-        if not decided_by_lease and clock.time() - max(renewed, self.confirmed_at) > self.max_age:
+        if ha.sync_mode_is_active() and clock.time() - max(renewed, self.confirmed_at) > self.max_age:
             started = clock.time()
             server.notices.clear()
             with server.cursor() as cursor:
@@ -104,16 +102,12 @@ class RoleMonitor:
         self.seen, self.seen_at = "", 0.0
         self.changed = threading.Event()
 
-    def start(self) -> None:
-        wrap(self.patroni.ha, "set_is_leader", self.set_and_wake)
-        wrap(self.patroni.postgresql, "set_state", self.set_and_wake)
-        wrap(self.patroni.postgresql, "set_role", self.set_and_wake)
-        threading.Thread(target=self.watch, daemon=True).start()
+    def set_and_wake(self, set_state: Callable[[Any], None], state: Any) -> None:
+        set_state(state)
+        self.wake_if_outdated()
 
-    def set_and_wake(self, set_to: Callable[[Any], None], value: Any) -> None:
-        before = self.expected()
-        set_to(value)
-        if self.expected() != before or value == "promoted":
+    def wake_if_outdated(self) -> None:
+        if self.seen != self.expected():
             self.changed.set()
 
     def watch(self) -> None:

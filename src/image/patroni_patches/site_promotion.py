@@ -40,7 +40,6 @@ class SitePromotion:
         expect(self.dcs, "member_path")
         wrap(self.ha, "_run_cycle", self.run_cycle)
         wrap(self.ha, "enforce_primary_role", self.promote_if_allowed)
-        wrap(self.server, "promote", self.promote_and_announce)
         add_endpoint(RestApiHandler, "site", self.status)
         add_json_endpoint(RestApiHandler, "site", lambda body: self.link.reply_to(parse_report(body))._asdict())
         add_json_endpoint(RestApiHandler, "handover", self.start_handover)
@@ -93,7 +92,7 @@ class SitePromotion:
         self.link.due.set()
         return "site: not promoting until the other site confirms that it has not been promoted"
 
-    def promote_and_announce(self, promote: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
+    def before_promotion(self) -> None:
         sites = topology()
         if self.is_forced:
             self.is_forced = False
@@ -102,9 +101,6 @@ class SitePromotion:
             reserve(folder, newest_timeline(os.listdir(folder)) + SKIPPED_TIMELINES * (1 + sites.is_first_site))
         if standbys := {name: each for name, each in sites.local.items() if name != self.server.name}:
             threading.Thread(target=self.link.exchange, args=(standbys, Report(self.server.name)), daemon=True).start()
-        promoted = promote(*arguments, **options)
-        self.link.due.set()
-        return promoted
 
     # ---- Forced failover
 
@@ -153,8 +149,8 @@ class SitePromotion:
                     postmaster.signal_stop("immediate")
 
         signal_archiver(postmaster, signal.SIGTERM)
-        drain = lambda: self.ha.notify_mpp_coordinator("before_demote")
-        self.server.stop("fast", checkpoint=False, before_shutdown=drain, on_shutdown=release)
+        # With `before_shutdown`, `primary_shutdown` drains the pooler.
+        self.server.stop("fast", checkpoint=False, before_shutdown=lambda: None, on_shutdown=release)
         release()  # Patroni does not call it if the server has exited too quickly
         self.server.set_role("demoted")
         (self.handover_error,) = errors

@@ -7,8 +7,6 @@ WAL, Patroni elects the one with the highest `failover_priority`, which is set h
 import time
 from typing import Any
 
-from patching import before_slot_sync, expect
-
 # Seconds without a leader after which a node stops yielding: the preferred node may respond, yet be unable to take over.
 YIELD_SECONDS = 5
 TOP_RANK = 10_000
@@ -28,11 +26,6 @@ class SlotPriority:
         self.leader_seen_at = time.monotonic()
         # The postmaster known to have no stale slots. Only a primary gets any, and it becomes a standby only by a restart.
         self.cleaned_postmaster = None
-
-    def apply(self) -> None:
-        expect(self.patroni, "tags", "failover_priority")
-        expect(self.server, "_postmaster_proc")
-        before_slot_sync(self.server, "cannot count synchronized slots", self.update)
 
     def update(self, cluster: Any) -> None:
         leader = cluster.leader and cluster.leader.name

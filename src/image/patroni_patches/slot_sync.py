@@ -6,7 +6,6 @@ import time
 from typing import Any
 
 import psycopg2
-from patching import add_endpoint, before_slot_sync, expect
 from programs import Failure
 from slot_copier import SlotCopier
 from upstream_member import upstream_member
@@ -27,12 +26,7 @@ class SlotSync:
         self.done_for: object = None
         self.retry_at, self.pause = 0.0, 1.0
 
-    def apply(self, api: Any) -> None:
-        expect(self.server.config, "rewind_credentials")
-        before_slot_sync(self.server, "cannot check slot synchronization", self.start_if_needed)
-        add_endpoint(api, "missing_slots", self.missing)
-
-    def start_if_needed(self, _cluster: Any) -> None:
+    def start_if_needed(self) -> None:
         if self.server.role == "primary" or self.server.state != "running" or self.attempt.is_alive():
             return
         leader = upstream_member(self.ha)

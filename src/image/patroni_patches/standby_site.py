@@ -7,8 +7,7 @@ lose their slots if such a node were promoted.
 from collections.abc import Callable
 from typing import Any
 
-from member_slots import INVALID, RECREATE
-from patching import before_slot_sync, expect, wrap
+from patching import expect, wrap
 from patroni.dcs import Cluster, RemoteMember, slot_name_from_member_name
 from site_link import SiteLink
 from site_topology import topology
@@ -33,12 +32,9 @@ class StandbySite:
             "_get_node_to_follow",
             lambda get, cluster: ha.get_remote_member() if ha.is_standby_cluster() else get(cluster),
         )
-        wrap(ha, "bootstrap", self.bootstrap)
         wrap(ha, "reinitialize", self.reinitialize)
-        wrap(self.server, "follow", self.follow_and_save_config)
         wrap(self.server.config, "format_dsn", with_sender_timeout)
         wrap(Cluster, "get_replication_slots", self.slots)
-        before_slot_sync(self.server, "lost slots of the other site", self.recreate_invalid_slots)
 
     def primary(self, get: Callable[..., Any], member: Any = None) -> RemoteMember:
         data = {**get().data, "no_replication_slot": False, "primary_slot_name": self.server.name}
@@ -58,14 +54,7 @@ class StandbySite:
         }
         return get(cluster, *arguments, **options) | remote
 
-    def recreate_invalid_slots(self, _cluster: Any) -> None:
-        """As `member_slots` does for the nodes of this site."""
-        if self.link.replies and self.server.role == "primary" and self.server.state == "running":
-            running = [slot_name_from_member_name(name) for name, each in self.link.replies.items() if each.position]
-            for (slot,) in self.server.slots_handler._query(INVALID, running):
-                self.server.slots_handler._query(RECREATE, slot)
-
-    def bootstrap(self, bootstrap: Callable[[], str]) -> str:
+    def clone_or_wait(self) -> str | None:
         """For a node without data. A database is created only on the first site, and only if the other site has none."""
         sites, cluster = topology(), self.ha.cluster
         if self.ha.is_standby_cluster():
@@ -75,7 +64,7 @@ class StandbySite:
         if sites.remote and cluster.is_unlocked() and cluster.initialize is None:
             if not (sites.is_first_site and any(each.is_empty for each in self.link.replies.values())):
                 return "waiting for the other site, which may have data"
-        return bootstrap()
+        return None
 
     def reinitialize(self, reinitialize: Callable[..., str | None], *arguments: Any, **options: Any) -> str | None:
         """Patroni would refuse to clone the standby leader, or any node of a site without one."""
@@ -90,8 +79,7 @@ class StandbySite:
 
         return self.ha._async_executor.try_run_async("reinitialize", clone)
 
-    def follow_and_save_config(self, follow: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
+    def keep_role_on_disk(self) -> None:
         """A clone or a rewind has copied the primary site's patroni.dynamic.json, from which Patroni would refill an empty etcd."""
         if self.ha.is_standby_cluster():
             self.link.patroni.config._cache_needs_saving = True
-        return follow(*arguments, **options)

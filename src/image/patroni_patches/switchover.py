@@ -8,8 +8,6 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from patching import expect, wrap
-
 logger = logging.getLogger(__name__)
 
 TIMEOUT = 10  # seconds without a leader; more than `slot_priority` yields
@@ -20,12 +18,6 @@ class Switchover:
         self.ha = ha
         # The version of /failover, and when that was first seen without a leader.
         self.version, self.since = None, 0.0
-
-    def apply(self) -> None:
-        expect(self.ha, "quorum_commit_mode_is_active", "fetch_nodes_statuses")
-        expect(self.ha.dcs, "manual_failover")
-        wrap(self.ha, "manual_failover_process_no_leader", self.require_votes)
-        wrap(self.ha, "process_unhealthy_cluster", self.cancel_if_stalled)
 
     def require_votes(self, is_elected: Callable[[], bool | None]) -> bool | None:
         """Patroni promotes a named candidate without a vote. If the primary has died, or lost its connection to the candidate, another

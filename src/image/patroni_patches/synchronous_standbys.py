@@ -6,7 +6,7 @@ acknowledge commits that no other node has. The server therefore gets the declar
 
 import contextlib
 import re
-from collections.abc import Callable, Collection
+from collections.abc import Callable
 from typing import Any
 
 from bootstrap_election import declared_nodes
@@ -18,35 +18,24 @@ SETTING = "synchronous_standby_names"
 MARK = '"any node"'
 
 
-def expand_star(write: Callable[..., None], self: Any, configuration: Any = None) -> None:
-    """Wraps `write_postgresql_conf`. Must be the innermost wrapper, so that the others see the `*`."""
+def write_standby_names(write: Callable[..., None], self: Any, configuration: Any = None) -> None:
+    """Wraps `write_postgresql_conf`. Also makes logical WAL senders wait for the synchronous standbys, which Patroni
+    would promote. A subscriber that is ahead of the next primary would skip as much of that primary's changes."""
     configuration = (configuration or self._server_parameters).copy()
-    if "*" in (configuration.get(SETTING) or ""):
+    value, slots = configuration.get(SETTING) or "", []
+    if "*" in value:
         names = [MARK]
-        # `up` may be writing the members file. Patroni names each standby anyway, just after it connects.
+        # Without the members file, Patroni still names each standby just after it connects.
         with contextlib.suppress(OSError, ValueError):
             names += [f'"{node}"' for node in declared_nodes(self._postgresql.scope)]
-        configuration[SETTING] = configuration[SETTING].replace("*", ",".join(names))
+        # In quorum mode without members yet, Patroni writes `ANY None (*)`, which PostgreSQL rejects.
+        configuration[SETTING] = value.replace("ANY None", "ANY 1").replace("*", ",".join(names))
+    else:
+        slots = sorted(map(slot_name_from_member_name, parse_sync_standby_names(value).members))
+    configuration["synchronized_standby_slots"] = ",".join(slots)
     write(self, configuration)
 
 
 def collapse_star(query: Callable[[Any], str], self: Any) -> str:
     """Wraps `Postgresql.synchronous_standby_names`, which reads the setting from the server."""
     return re.sub(f"{MARK}[^)]*", "*", query(self))
-
-
-def set_synchronized_slots(write: Callable[..., None], self: Any, configuration: Any = None) -> None:
-    """Makes logical WAL senders wait for the synchronous standbys, which are those that Patroni would promote. A subscriber that is ahead
-    of the next primary would skip as much of that primary's changes."""
-    configuration = (configuration or self._server_parameters).copy()
-    standbys = parse_sync_standby_names(configuration.get("synchronous_standby_names") or "")
-    slots = [] if standbys.has_star else sorted(map(slot_name_from_member_name, standbys.members))
-    configuration["synchronized_standby_slots"] = ",".join(slots)
-    return write(self, configuration)
-
-
-def default_quorum_size(
-    set_names: Callable[..., None], self: Any, sync: Collection[str], num: int | None = None
-) -> None:
-    """In quorum mode without members yet, Patroni writes `ANY None (*)`, which PostgreSQL rejects."""
-    return set_names(self, sync, 1 if num is None and "*" in sync else num)

@@ -1,4 +1,4 @@
-"""Shortens the fixed sleeps of Patroni that delay a switchover or a start. Each is named by the function that contains it.
+"""Shortens the fixed sleeps of Patroni that delay a switchover, or the restart of a primary. Each is named by the function that contains it.
 
 The sleeps in `Ha._process_quorum_replication` and `Ha._process_multisync_replication` are deliberately not patched: they give standbys time
 to become synchronous, and no client waits for them. With `loop_wait: 1` and quorum mode, neither is reached.
@@ -9,7 +9,6 @@ from typing import Any
 
 from patching import replace, replace_sleep
 from patroni import ha, postgresql
-from patroni.dcs import etcd, etcd3
 from patroni.exceptions import DCSError
 from patroni.utils import polling_loop
 from role_endpoint import fetch_role
@@ -20,22 +19,8 @@ POLL_SECONDS = 0.02
 def shorten_polling() -> None:
     replace(postgresql, "STOP_POLLING_INTERVAL", POLL_SECONDS)
     replace_sleep(postgresql, "Postgresql.wait_for_startup", lambda _: time.sleep(POLL_SECONDS))
-    # For the port to open, for a promotion, and for the primary to stop waiting for a synchronous standby that shuts down.
-    for each in (postgresql, ha):
-        replace(each, "polling_loop", lambda timeout, interval=1: polling_loop(timeout, 0.1))
-
-
-def shorten_etcd_retries() -> None:
-    """A node that starts just before its etcd, as in a new cluster or after a power failure, would retry only after five seconds."""
-    pause = 0.1
-
-    def back_off(seconds: float) -> None:
-        nonlocal pause
-        time.sleep(min(seconds, pause))
-        pause *= 2
-
-    replace_sleep(etcd, "AbstractEtcd.get_etcd_client", back_off)
-    replace_sleep(etcd3, "Etcd3.create_lease", back_off)
+    # For the port to open, and for a promotion.
+    replace(postgresql, "polling_loop", lambda timeout, interval=1: polling_loop(timeout, 0.1))
 
 
 def shorten_demotion(patroni: Any) -> None:

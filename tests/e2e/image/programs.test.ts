@@ -30,7 +30,7 @@ const moves = [
   [
     "postgresql/__init__.py",
     "s/STOP_POLLING_INTERVAL/STOP_INTERVAL/",
-    "patroni.postgresql has no attribute STOP_POLLING_INTERVAL",
+    "the patch of postgresql.STOP_POLLING_INTERVAL assumes",
   ],
   ["ha.py", "s/def is_failover_possible/def may_fail_over/", "is_failover_possible"],
   ["ha.py", "s/def fetch_node_status(self/&, seconds: int/", "Ha.fetch_node_status has another signature"],
@@ -39,8 +39,9 @@ const moves = [
     "s/_postgresql_conf_mtime/_conf_mtime/",
     "ConfigHandler has no attribute _postgresql_conf_mtime",
   ],
-  ["ha.py", "s/time.sleep(2)  # Give.*/pass/", "patroni.ha.Ha.demote has 0 calls of time.sleep"],
-  ["version.py", 's/^__version__ = .*/__version__ = "4.2.0"/', "Patroni 4.2.0 is not supported"],
+  ["ha.py", "s/time.sleep(2)  # Give.*/time.sleep(1); &/", "patroni.ha.Ha.demote has 2 calls of time.sleep"],
+  ["ha.py", "s/if self.is_healthiest_node()/if True/", "the patch of Ha.is_healthiest_node assumes"],
+  ["version.py", 's/^__version__ = .*/__version__ = "4.0.8"/', "Patroni 4.0.8 is installed, but the patches need 4.0.7"],
 ] as const;
 
 /** Patroni's own client, and a real etcd. A stopping etcd fails renewals only for a moment, so an invalid request provokes the failure. */

@@ -5,6 +5,8 @@ RUN sed -i s/trixie/forky/ /etc/apt/sources.list.d/debian.sources \
  && apt-get update \
  && DEBIAN_FRONTEND=noninteractive apt-get dist-upgrade -y \
  && rm -rf /var/lib/apt/lists/*
+# Users get the Patroni of Debian 13 with PostgreSQL 18. All other packages have a newer version in the next release.
+RUN sed -i '0,/^Suites: forky/s//Suites: forky trixie/' /etc/apt/sources.list.d/debian.sources
 # A version that is newer still waits in Debian's suite for experiments.
 ARG EXPERIMENTAL
 RUN [ -z "$EXPERIMENTAL" ] || { \

@@ -48,19 +48,14 @@ class Draining(unittest.TestCase):
         is_primary: list[bool] = []
         record = lambda *_: is_primary.append(draining.still_primary.is_set()) or []
 
-        def stop(before_shutdown: Callable[[], None] | None = None) -> None:
+        def stop(_server: object, before_shutdown: Callable[[], None]) -> None:
             record()
-            if before_shutdown:
-                before_shutdown()
+            before_shutdown()
             record()
 
-        patroni = mock.Mock()
-        patroni.postgresql.stop = stop
-        patroni.postgresql.is_running.return_value = None
-        primary_shutdown.drain_before_stop(patroni)
-        options = {name: lambda: patroni.ha.notify_mpp_coordinator("before_demote") for name in callbacks}
+        options = {name: mock.Mock() for name in callbacks}
         with mock.patch.object(draining, "pooled_sessions", record), mock.patch.object(draining, "LATE_CONNECT", 0):
-            patroni.postgresql.stop(**options)
+            primary_shutdown.drain_and_stop(stop, mock.Mock(is_running=lambda: None), **options)
         self.assertFalse(draining.still_primary.is_set())
         return is_primary
 
@@ -81,53 +76,37 @@ class Draining(unittest.TestCase):
         self.assertEqual(draining.logging_in(mock.Mock(children=lambda: [ended, *there])), titles[1:2])
 
     def test_a_server_that_does_not_answer_stops_all_the_same(self) -> None:
-        patroni, notify = mock.Mock(), mock.Mock()
-        patroni.ha.notify_mpp_coordinator = notify
-        primary_shutdown.drain_before_stop(patroni)
+        server, before = mock.Mock(is_running=lambda: None), mock.Mock()
         with (
             mock.patch.object(primary_shutdown, "connect_local", side_effect=OSError("gone")),
             mock.patch("builtins.print"),
         ):
-            patroni.ha.notify_mpp_coordinator("before_demote")
-        notify.assert_called_once_with("before_demote")
+            primary_shutdown.drain_and_stop(
+                lambda _, before_shutdown: before_shutdown(), server, before_shutdown=before
+            )
+        before.assert_called_once_with()
 
 
 class Stopping(unittest.TestCase):
-    def ask(self, answers: list[bool], runs: list[bool], **options: int) -> bool:
+    def ask(self, answers: list[bool], runs: list[bool]) -> bool:
         """What Patroni says one time after another, and whether the server still runs then."""
-        patroni = mock.Mock()
-        patroni.ha.is_failover_possible = mock.Mock(side_effect=answers)
-        patroni.postgresql.is_running = mock.Mock(side_effect=runs)
+        server = mock.Mock(is_running=mock.Mock(side_effect=runs))
         with (
             mock.patch.object(primary_shutdown.time, "sleep"),
             mock.patch.object(primary_shutdown, "await_senders"),
             mock.patch.object(primary_shutdown.threading, "Thread") as end,
         ):
-            primary_shutdown.release_leader_key_early(patroni)
-            possible = patroni.ha.is_failover_possible(**options)
+            possible = primary_shutdown.await_successor(server, mock.Mock(side_effect=answers))
         self.ended = end.called
         return possible
 
     def test_another_node_may_be_promoted_as_soon_as_it_has_the_last_of_the_wal(self) -> None:
-        self.assertTrue(self.ask([False, False, True], [True, True, True], cluster_lsn=7))
+        self.assertTrue(self.ask([False, False, True], [True, True, True]))
         self.assertTrue(self.ended)
 
     def test_it_asks_no_longer_than_the_server_runs(self) -> None:
-        self.assertFalse(self.ask([False, False], [True, False], cluster_lsn=7))
+        self.assertFalse(self.ask([False, False], [True, False]))
         self.assertFalse(self.ended)
-
-    def test_a_primary_that_goes_on_is_answered_at_once(self) -> None:
-        self.assertFalse(self.ask([False], []))
-        self.assertTrue(self.ask([True], []))
-        self.assertFalse(self.ended)
-
-    def test_a_node_that_shuts_down_refuses_requests_at_once(self) -> None:
-        patroni = mock.Mock()
-        api = patroni.api
-        api.shutdown.side_effect = lambda: api.server_close.assert_not_called()
-        primary_shutdown.close_api_on_shutdown(patroni)
-        api.shutdown()
-        api.server_close.assert_called_once_with()
 
     def test_it_waits_for_the_standbys_and_for_no_subscriber(self) -> None:
         titles = [
@@ -144,14 +123,10 @@ class Stopping(unittest.TestCase):
     def test_a_cdc_client_that_confirms_nothing_is_ended_and_no_standby_with_it(self) -> None:
         titles = [f"postgres: shop: {each} app" for each in ("walsender replicator", "walsender debezium", "app")]
         processes = [mock.Mock(cmdline=lambda title=title: [title]) for title in titles]
-        patroni, drain = mock.Mock(), mock.Mock()
-        patroni.postgresql.is_running().children = lambda: processes
-        patroni.postgresql.stop = lambda before_shutdown=None: before_shutdown and before_shutdown()
+        server = mock.Mock(is_running=lambda: mock.Mock(children=lambda: processes))
         at_once = lambda target, args, daemon: mock.Mock(start=lambda: target(*args))
-        primary_shutdown.release_leader_key_early(patroni)
         with mock.patch.multiple(
             primary_shutdown, wait_for_exit=lambda left, _: left, threading=mock.Mock(Thread=at_once)
         ):
-            patroni.postgresql.stop(before_shutdown=drain)
-        drain.assert_called_once_with()
+            primary_shutdown.drain_and_stop(lambda _, before_shutdown: before_shutdown(), server)
         self.assertEqual([each.terminate.called for each in processes], [False, True, False])

@@ -71,6 +71,7 @@ class Answer(unittest.TestCase):
         monitor = role_endpoint.RoleMonitor(patroni, mock.MagicMock())
         monitor.server = mock.MagicMock()
         monitor.follows = True
+        patroni.ha.sync_mode_is_active.return_value = False
         answer = monitor.server.cursor.return_value.__enter__.return_value.fetchall
         for follows, routing, answered in (
             (None, None, "primary"),
@@ -110,6 +111,6 @@ class Answer(unittest.TestCase):
         patroni.ha.is_standby_cluster.return_value = False
         patroni.postgresql.state = "running"
         monitor = role_endpoint.RoleMonitor(patroni, mock.MagicMock())
-        for patroni.ha.is_leader.return_value, wakes in ((True, False), (False, True)):
-            monitor.set_and_wake(lambda is_leader: patroni.ha.is_leader.configure_mock(return_value=is_leader), True)
+        for monitor.seen, wakes in (("primary", False), ("standby", True)):
+            monitor.wake_if_outdated()
             self.assertEqual(monitor.changed.is_set(), wakes)
