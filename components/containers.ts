@@ -26,6 +26,16 @@ export function dockerLabels(stack: string, node?: string): { label: string; val
   return Object.entries(declared).map(([label, value]) => ({ label, value }));
 }
 
+/**
+ * With `hosts` and `directPort`, a node publishes 5432 twice. Each Engine reports the two in an order of its own, for
+ * which the provider would replace the node at every run. So its `ports` are ignored, and this label is compared.
+ */
+export function portsLabel({ ports }: ContainerPlan): { label: string; value: string }[] {
+  if (new Set(ports.map(({ internal }) => internal)).size === ports.length) return [];
+  const value = ports.map(({ address, external, internal }) => `${address}:${external}:${internal}`).join(" ");
+  return [{ label: labels.ports, value }];
+}
+
 /** One PostgreSQL instance, run by Patroni. */
 function nodeArgs({ resources }: NodePlan): Partial<docker.ContainerArgs> {
   const memory = megabytes(resources.memory);
@@ -75,7 +85,7 @@ export function containerArgs(inputs: CommonInputs, planned: ContainerPlan): doc
     capabilities: { drops: ["ALL"] },
     securityOpts: ["no-new-privileges:true"],
     tmpfs: { "/tmp": "mode=1777", [paths.socketDirectory]: "uid=999,gid=999,mode=0770" },
-    labels: dockerLabels(plan.stack, name),
+    labels: [...dockerLabels(plan.stack, name), ...portsLabel(planned)],
     restart: plan.restart,
     stopTimeout: stopTimeoutSeconds,
     destroyGraceSeconds: stopTimeoutSeconds,

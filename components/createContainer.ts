@@ -2,7 +2,7 @@ import type * as command from "@pulumi/command";
 import * as docker from "@pulumi/docker";
 import * as pulumi from "@pulumi/pulumi";
 import type { ContainerPlan } from "../src/model/clusterPlan.ts";
-import { containerArgs } from "./containers.ts";
+import { containerArgs, portsLabel } from "./containers.ts";
 import type { ClusterContext } from "./context.ts";
 import { hostOfContainer, type PerHost } from "./hosts.ts";
 import { chooseImage, type Images } from "./image.ts";
@@ -33,7 +33,7 @@ export function createContainer(
     ...host.options,
     deleteBeforeReplace: true,
     // An Engine adds its own defaults (daemon.json), for which every `up` would replace the container.
-    ignoreChanges: ["logOpts", "ulimits"],
+    ignoreChanges: ["logOpts", "ulimits", ...(portsLabel(planned).length > 0 ? ["ports"] : [])],
     dependsOn: pulumi.output(after).apply((resources) => [files.get(host)!, ...resources]),
   });
 }

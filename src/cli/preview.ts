@@ -4,6 +4,7 @@ import { describePackageUpdates } from "../health/checks/packages.ts";
 import { withAddedChanges } from "../model/change.ts";
 import type { ClusterPlan } from "../model/clusterPlan.ts";
 import { checkEdit, checkTarget, describeDrift, errorFor, findRisks } from "../operations/up/preflight.ts";
+import { explainUnexpectedReplacements } from "../operations/up/replacements.ts";
 import { lostVolumes } from "../operations/up/targetGuards.ts";
 import { forecastUpgrade } from "../operations/upgrade/previewUpgrade.ts";
 import { withReplacedContainers } from "../plan/changes/codeChanges.ts";
@@ -118,7 +119,7 @@ async function previewChanges({ stack, format, diff, rest }: PreviewOptions): Pr
       (each) => each.lines.length > 0,
     ),
     ...(note && { note }),
-    refusal: checked.objection?.text,
+    refusal: checked.objection?.text ?? explainUnexpectedReplacements(plan, allEdits, steps, resources, rest),
   };
   return print([review], format);
 }

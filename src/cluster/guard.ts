@@ -55,6 +55,8 @@ export interface Deployment extends Declared {
   readonly state: Promise<StackState>;
   readonly isPreview: boolean;
   readonly allowsDataLoss: boolean;
+  /** The containers that Pulumi's preview replaces, by name. Plain Pulumi shows that preview itself. */
+  readonly replaced?: Promise<object>;
   /** The caller lists losses itself, and asks before it causes them. */
   readonly showsLosses?: boolean;
   /** Set under plain Pulumi. `prefix`: of the resources' names. `inProgram`: there is no stack file. */

@@ -4,6 +4,8 @@ export const labels = {
   /** The `projectId` in Pulumi.yaml, where there is one. */
   project: "postgres-cluster.project",
   node: "postgres-cluster.node",
+  /** The published ports of a container that publishes one port twice. */
+  ports: "postgres-cluster.ports",
   /** On a data volume: the `storage.folder` that has its files. */
   folder: "postgres-cluster.folder",
   /** A temporary container, created by a command and removed when it ends. */

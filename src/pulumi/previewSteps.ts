@@ -11,7 +11,10 @@ import { resourceNameOf } from "./state.ts";
 export interface PreviewStep {
   readonly op: string;
   readonly urn: string;
-  readonly oldState?: { readonly inputs?: Inputs };
+  readonly oldState?: {
+    readonly inputs?: Inputs;
+    readonly outputs?: Readonly<Record<string, unknown>> & { readonly ports?: readonly unknown[] };
+  };
   readonly newState?: { readonly inputs?: Inputs };
   readonly detailedDiff?: Readonly<Record<string, unknown>> | null;
 }

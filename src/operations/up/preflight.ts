@@ -134,7 +134,7 @@ function summariseDrift(faults: readonly Finding[], { found }: ClusterRecord) {
 /** Whether `up` will replace or remove the node's container. It skips those on an unreachable host. */
 async function isReplaced(
   node: string,
-  { plan, image, unreachableHosts }: Context,
+  { plan, image, unreachableHosts, replaced }: Context,
   { list }: Changes,
 ): Promise<boolean> {
   const planned = plan.nodes.find(({ name }) => name === node);
@@ -143,6 +143,7 @@ async function isReplaced(
   const replacingCosts = ["network", "replace", "clone", "remove"];
   if (list.some(({ cost, nodes }) => replacingCosts.includes(cost) && (nodes.length === 0 || nodes.includes(node))))
     return true;
+  if (replaced && Object.hasOwn(await replaced, node)) return true;
   const currentImage = await imageNameOf(containerOf(plan, node));
   return currentImage !== undefined && currentImage !== image;
 }

@@ -11,11 +11,14 @@ import { nameOnHost } from "../../model/addresses.ts";
 import type { Change, Declared } from "../../model/change.ts";
 import type { ClusterPlan } from "../../model/clusterPlan.ts";
 import { readDeployments } from "../../observe/deployment.ts";
+import { withReplacedContainers } from "../../plan/changes/codeChanges.ts";
+import { compareDeclarations } from "../../plan/changes/compare.ts";
 import { renderChanges } from "../../plan/changes/review.ts";
 import { planCluster } from "../../plan/planCluster.ts";
 import { loadSpecFromFile } from "../../plan/stackFile/fromFile.ts";
 import { Connections } from "../../postgres/connections.ts";
 import type { Prepared } from "../../pulumi/prepared.ts";
+import { type PreviewStep, readPreviewSteps, replacedContainers } from "../../pulumi/previewSteps.ts";
 import {
   allowDataLoss,
   isDataLossAllowed,
@@ -58,7 +61,8 @@ import { switchover } from "../switchover.ts";
 import { removeContainers } from "./changeHosts.ts";
 import { askToContinue, type Consent, confirmLosses, confirmTakeOver } from "./confirm.ts";
 import { describePostponed } from "./postponed.ts";
-import { checkEdit, checkTarget, errorFor, findRisks, type PreflightResult } from "./preflight.ts";
+import { checkEdit, checkTarget, errorFor, findRisks, type PreflightResult, readAhead } from "./preflight.ts";
+import { explainUnexpectedReplacements, selectionArgs } from "./replacements.ts";
 import { hashInputs, isUnchanged, saveInputHash } from "./unchanged.ts";
 
 export interface UpOptions extends Consent {
@@ -81,7 +85,7 @@ export async function up(options: UpOptions): Promise<number> {
   const unchanged = await restartAndCheckUnchanged(run);
   if (unchanged) return finishWithoutPulumi(run, unchanged);
 
-  const { losses, driftSummary } = await reviewEdit(run);
+  const { losses, driftSummary } = await reviewEdit(run, previewSteps(run));
   if (!(await confirmAndRun(run, losses, listEarlySteps(run, losses)))) return 1;
   const code = await runPulumiUp(run, driftSummary);
   return code === 0 ? finishAfterPulumi(run) : code;
@@ -160,7 +164,7 @@ async function takeOverOldCluster(run: Run): Promise<boolean> {
 /** Adds or removes the key `hosts`, with downtime. */
 async function changeHosts(run: Run, options: UpOptions): Promise<number> {
   const applied = readLastApplied(run.resources); // undefined if an earlier attempt was interrupted
-  const { losses } = await reviewEdit(run);
+  const { losses } = await reviewEdit(run, Promise.resolve([]));
   const step = {
     text: "All containers are replaced at once.",
     run: () => removeHostsFromState(run.prepared, run.stack, run.removedHosts),
@@ -201,14 +205,29 @@ async function finishWithoutPulumi(run: Run, applied: AppliedCluster): Promise<n
   return reconcileAndVerify(run, applied);
 }
 
+/** Asks Pulumi what it will do to the existing containers. Only its Docker provider knows. */
+async function previewSteps(run: Run): Promise<readonly PreviewStep[]> {
+  const { prepared, stack, resources, skippedHosts, removedHosts, extraArgs, variables } = run;
+  if (!resources.some(({ type }) => type.endsWith(":Container"))) return [];
+  const args = [...excludeHostArgs([...skippedHosts, ...removedHosts]), ...selectionArgs(extraArgs)];
+  return readPreviewSteps(prepared, stack, args, { ...variables, [preflightDrift]: "" });
+}
+
 /** Runs the guards of the edit in place of the Pulumi program, which can't ask about losses, and prints its impact. */
-async function reviewEdit(run: Run): Promise<PreflightResult> {
+async function reviewEdit(run: Run, steps: Promise<readonly PreviewStep[]>): Promise<PreflightResult> {
   const { plan, resources } = run;
-  const result = await checkEdit(deploymentOf(run, { resources, pending: [] }));
-  const { objection, changes, warnings } = result;
+  const replaced = readAhead(steps.then(replacedContainers));
+  const result = await checkEdit({ ...deploymentOf(run, { resources, pending: [] }), replaced });
+  await Promise.allSettled([steps]); // Pulumi must have ended before this process does
+  const { objection, warnings } = result;
   if (objection) throw errorFor(objection);
-  if (changes) process.stderr.write(renderChanges(changes));
-  const risks = changes ? await findRisks(readLastApplied(resources)?.plan ?? plan, changes) : [];
+  const ofEdit = result.changes ?? compareDeclarations(undefined, undefined);
+  const text = explainUnexpectedReplacements(plan, ofEdit, await steps, resources, run.extraArgs);
+  if (text) throw errorFor({ text });
+  const nodes = plan.nodes.map(({ name }) => name);
+  const changes = withReplacedContainers(ofEdit, nodes, await replaced);
+  process.stderr.write(renderChanges(changes));
+  const risks = result.changes ? await findRisks(readLastApplied(resources)?.plan ?? plan, changes) : [];
   for (const line of [...warnings, ...risks]) say(line);
   return result;
 }

@@ -45,7 +45,7 @@ function replacementChanges(
 ): Change[] {
   const replacementOf = (name: string, cost: Cost) => {
     const keys = changedArgs[name] ?? [];
-    return keys.length === 0 ? [] : change(cost, [`created with another ${keys.join(", ")}`], [name]);
+    return keys.length === 0 ? [] : change(cost, [`replaced for a change of ${keys.join(", ")}`], [name]);
   };
   const others = Object.keys(changedArgs).filter((name) => !nodes.includes(name));
   return [

@@ -80,6 +80,34 @@ test("direct ports obey `allow`, and libpq finds the primary among them, also af
   expect(await reached()).toBe(`pg-${3 - before}`);
 });
 
+const containerIds = (...names: readonly string[]) =>
+  Promise.all(names.map(async (name) => (await cluster.container(name).inspect())!.Id));
+
+test("with direct ports, a reload replaces no node, and an edited port replaces only its node", async () => {
+  const [first, second] = await containerIds("pg-1", "pg-2");
+  // One below the port for other hosts and one above: Engines differ in which of them they report first.
+  const nodes = [ports.direct, 15432].map((directPort, index) => ({
+    name: `pg-${index + 1}`,
+    host: `h${index + 1}`,
+    directPort,
+  }));
+  cluster.configure({ nodes, parameters: { work_mem: "8MB" } });
+  await cluster.up();
+  expect(await containerIds("pg-1", "pg-2")).toEqual([first, expect.not.stringMatching(second!)]);
+  await cluster.pulumi("preview", "--expect-no-changes");
+});
+
+test("`up` stops before a replacement that no edit explains, and the printed command accepts it", async () => {
+  const before = await containerIds("proxy-h3");
+  await cluster.container("proxy-h3").handle.update({ NanoCpus: 1e9 });
+  cluster.configure({ parameters: undefined });
+  const { exitCode, stderr } = await cluster.try("up", "--yes");
+  expect([exitCode, stderr]).toEqual([1, expect.stringContaining("Pulumi would replace proxy-h3 (cpus)")]);
+  expect(await containerIds("proxy-h3")).toEqual(before);
+  expect(await cluster.paste(`${/npm run up .*'/.exec(stderr)![0]} 2>&1`)).toContain("the proxy is replaced");
+  expect(await containerIds("proxy-h3")).not.toEqual(before);
+});
+
 test("a list that locks the operator out is named as the cause, and the next `up` corrects it", async () => {
   cluster.configure({ allow: [stranger] });
   const { exitCode, stdout, stderr } = await cluster.try("up", "--yes");

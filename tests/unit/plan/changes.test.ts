@@ -39,7 +39,7 @@ test("a replaced container is reported exactly once, even if no edit explains it
   const all = { arbiter: ["image"], proxy: ["image"], ...Object.fromEntries(names.map((name) => [name, ["image"]])) };
   expect(withReplacedContainers(compareDeclarations(before, before), names, all).list).toMatchObject([
     { cost: "proxy", nodes: ["proxy"], byCode: true },
-    { cost: "replace", nodes: [], text: "created with another image", byCode: true },
+    { cost: "replace", nodes: [], text: "replaced for a change of image", byCode: true },
     { cost: "inPlace", nodes: ["arbiter"] },
   ]);
   const edited = compareDeclarations(before, declared({ port: 6000, resources: { shmSize: "1GB" } }));

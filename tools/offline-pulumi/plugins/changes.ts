@@ -30,6 +30,7 @@ export function diffState(schema: ResourceSchema, state: PropertyMap, inputs: Pr
     if (given === undefined && property.computed) return [];
     const before = normalise(property.type, state[name]);
     const after = normalise(property.type, given);
+    if (property.suppressDiff?.(before, after)) return [];
     const replaces = property.forceNew === true;
     return diffValue(name, property.type, before, after).map((change) => ({ ...change, replaces }));
   });

@@ -11,7 +11,7 @@ import { container } from "./dockerContainer.ts";
 import { remoteImage } from "./dockerImage.ts";
 import type { PropertyMap, PropertyValue } from "./protocol.ts";
 import type { ProviderDefinition, Resource, ResourceState } from "./provider.ts";
-import { boolean, type Fields, json, list, map, object, string } from "./schema.ts";
+import { boolean, type Fields, json, map, object, set, string } from "./schema.ts";
 
 /** The inputs that networks and volumes share. None can be changed in place. */
 const inputs: Fields = {
@@ -26,7 +26,7 @@ const network: Resource = {
     token: "docker:index/network:Network",
     inputs: {
       ...inputs,
-      ipamConfigs: list(object({ subnet: string(), gateway: string(), ipRange: string(), auxAddress: map(string()) }), {
+      ipamConfigs: set(object({ subnet: string(), gateway: string(), ipRange: string(), auxAddress: map(string()) }), {
         computed: true,
         forceNew: true,
       }),

@@ -54,6 +54,14 @@ const computedAndReplaces: PropertyRules = { forceNew: true, computed: true };
 const duration = () => string({ default: "0s" });
 const mebibyte = 1024 * 1024;
 
+/** Each old binding is compared with the first new one of its port, so the order matters if a port occurs twice. */
+function isReordered(before: PropertyValue, after: PropertyValue): boolean {
+  const [old, wanted] = [before, after] as [PropertyMap[], PropertyMap[]];
+  const firstOf = ({ internal, protocol }: PropertyMap) =>
+    wanted.find((each) => each.internal === internal && each.protocol === protocol) ?? null;
+  return old.length === wanted.length && old.every((each) => canonicalText(each) === canonicalText(firstOf(each)));
+}
+
 /** Inputs not supported here, with the values that the official plugin records: it needs them to take over the state. */
 const otherInputs: PropertyMap = {
   attach: false,
@@ -89,14 +97,14 @@ export const container: Resource = {
       envs: set(string(), computedAndReplaces),
       labels: labels({ computed: true }),
       networksAdvanced: set(object({ name: string({ required: true }), aliases: set(string()) }), replaces),
-      ports: set(
+      ports: list(
         object({
           internal: integer({ required: true }),
           external: integer(),
           ip: string({ default: "0.0.0.0" }),
           protocol: string({ default: "tcp" }),
         }),
-        replaces,
+        { forceNew: true, suppressDiff: isReordered },
       ),
       volumes: set(
         object({
@@ -115,6 +123,7 @@ export const container: Resource = {
       memory: integer(),
       memorySwap: integer(),
       cpuShares: integer(),
+      cpus: string({ forceNew: true, refuse: () => "is only read back, after a `docker update`" }),
       capabilities: object({ adds: set(string()), drops: set(string()) }, replaces),
       securityOpts: set(string(), computedAndReplaces),
       readOnly: boolean({ default: false, forceNew: true }),
@@ -352,6 +361,7 @@ function stateOf(info: ContainerInspectInfo, recorded: PropertyMap): PropertyMap
     memory: mebibytes(host.Memory),
     memorySwap: mebibytes(host.MemorySwap),
     cpuShares: host.CpuShares ?? 0,
+    ...(host.NanoCpus ? { cpus: `${host.NanoCpus / 1e9}` } : {}),
     ...(notEmpty(capabilities.adds) || notEmpty(capabilities.drops) ? { capabilities } : {}),
     securityOpts: (host.SecurityOpt as string[] | null) ?? [],
     privileged: host.Privileged ?? false,

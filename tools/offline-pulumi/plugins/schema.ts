@@ -16,6 +16,8 @@ export interface PropertyRules {
   computed?: true;
   /** A change replaces the resource. */
   forceNew?: true;
+  /** Whether the provider ignores the difference between two normalised values. */
+  suppressDiff?: (before: PropertyValue, after: PropertyValue) => boolean;
   /** The output is always a secret. */
   secret?: true;
   /** For outputs: every update changes the value, so a preview cannot know it. */

@@ -7,6 +7,7 @@ import { connect, createServer } from "node:tls";
 import Docker from "dockerode";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { until } from "../../../../src/util/until.ts";
+import { freePorts } from "../../../support/cluster.ts";
 import { givenHome, hasStandIns, installStandIns } from "../../../support/standIns.ts";
 import { stepOn, TemporaryProject } from "./project.ts";
 
@@ -90,12 +91,16 @@ describe("docker, random and tls", () => {
     const run = await project.run("up", "inPlace");
     expect(run.changes).toMatchObject({ update: 3 });
     const step = stepOn(run, "container");
-    expect(step.diffs?.toSorted()).toEqual(["destroyGraceSeconds", "healthcheck", "memory", "memorySwap", "restart"]);
-    expect(step.detailedDiff).toMatchObject({ "healthcheck.retries": { diffKind: "update" } });
+    expect(step.diffs?.toSorted()).toEqual(["destroyGraceSeconds", "memory", "memorySwap", "restart"]);
     const after = await container().inspect();
     expect([after.Id, after.State.StartedAt]).toEqual([before.Id, before.State.StartedAt]);
     expect(after.HostConfig).toMatchObject({ Memory: 192 << 20, RestartPolicy: { Name: "on-failure" } });
     await project.run("up", "base");
+  });
+
+  test("an edited health check counts as changed in place, although Docker cannot change it", async () => {
+    const { detailedDiff } = stepOn(await project.run("preview", "healthcheck"), "container");
+    expect(detailedDiff).toMatchObject({ "healthcheck.retries": { diffKind: "update" } });
   });
 
   test("every other edit replaces the resource", async () => {
@@ -216,6 +221,23 @@ test("the stand-ins share the language host's process, also when a refresh start
   await project.run("up", "good");
   await project.run("up", "parent", "--refresh");
   expect((await project.outputs()).parent).toContain("main.ts nodejs");
+});
+
+test("the order of ports matters only if a container port is published twice", async () => {
+  await using project = await TemporaryProject.create();
+  const first = await freePorts();
+  for (const [second, expected] of [
+    [2, ["same", "same"]],
+    [1, ["replace", "same"]],
+  ] as const) {
+    const ports = [1, second].map((internal, index) => ({ internal, external: first + index, ip: "127.0.0.1" }));
+    const run = async (verb: "up" | "preview", declared: typeof ports) => {
+      process.env.PORTS = JSON.stringify(declared);
+      return stepOn(await project.run(verb, "ports"), "ports").op;
+    };
+    await run("up", ports);
+    expect([await run("preview", ports), await run("preview", ports.toReversed())].toSorted()).toEqual(expected);
+  }
 });
 
 /** A machine may gain or lose access to the official plugins. */

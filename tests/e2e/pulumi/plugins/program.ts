@@ -41,7 +41,6 @@ function containers() {
     envs: ["B=2", "A=1"],
     labels: labels(replacing("1", "2")),
     networksAdvanced: [{ name: network.name, aliases: replacing(["one", "two"], ["two", "three"]) }],
-    ports: [{ internal: 9001, ip: "127.0.0.1", protocol: "tcp" }].filter(() => step === "ports"),
     volumes: [
       { volumeName: volume.name, containerPath: "/data" },
       { volumeName: volume.name, containerPath: "/read", readOnly: replacing(true, false) },
@@ -64,7 +63,7 @@ function containers() {
       tests: ["CMD", "true"],
       interval: "1s",
       timeout: "1m30s",
-      retries: inPlace(3, 4),
+      retries: step === "healthcheck" ? 4 : 3,
       startPeriod: "500ms",
     },
     logDriver: "json-file",
@@ -137,6 +136,11 @@ const programs: Record<string, () => unknown> = {
     const ports = [{ internal: 1, external: Number(process.env.PORT), ip: "127.0.0.1" }];
     const args = { name: `${prefix}-taken`, image: "debian:trixie-slim", command: ["sleep", "infinity"], ports };
     new docker.Container("taken", args);
+  },
+  ports: () => {
+    const ports = JSON.parse(process.env.PORTS!);
+    const args = { name: `${prefix}-ports`, image: "debian:trixie-slim", command: ["sleep", "infinity"], ports };
+    new docker.Container("ports", args);
   },
   throws: () => {
     throw new Error("the program's own error");
