@@ -1,7 +1,7 @@
 import { hash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { parse } from "yaml";
-import { compareFiles, recordLoadedFiles } from "../cluster/config/configVolume.ts";
+import { compareFiles, recordLoadedFiles, replaceFiles } from "../cluster/config/configVolume.ts";
 import { nodeNameParameter } from "../cluster/config/patroni.ts";
 import { filterRunning, reloadContainers } from "../cluster/config/reload.ts";
 import { defaultParameters } from "../cluster/config/settings.ts";
@@ -72,7 +72,7 @@ export async function provideFiles(): Promise<void> {
   for (const node of removedNodes) await prepareNodeRemoval(stack, node, allNodes);
   await tryParameters(stack, nodes, new Set(changed.map(({ path }) => path)));
   if (stale.length > 0) await job.run(["rm", "-f", ...stale.map((path) => `${paths.config}/${path}`)]);
-  await job.container.putFiles(paths.config, [...links, ...changed]);
+  await replaceFiles(job, [...changed, ...links]);
   const running = await filterRunning(containers);
   if (running.length === 0) {
     const hasData = nodes.length > 0 && (await hasUsableData(job, nodes, image));

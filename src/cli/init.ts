@@ -1,7 +1,7 @@
 import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { appendFileSync, copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, copyFileSync, existsSync, readdirSync, readFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { basename, dirname, join, matchesGlob, relative, resolve } from "node:path";
 import { parseDocument } from "yaml";
@@ -18,6 +18,7 @@ import { callerPulumiHome } from "../toolchain/pulumi.ts";
 import { packageText, programs, projectText, stackText } from "../toolchain/scaffold.ts";
 import { say } from "../util/progress.ts";
 import { ifFileExists } from "../util/project.ts";
+import { replaceFile } from "../util/replaceFile.ts";
 import { awaitForegroundChild } from "../util/signals.ts";
 import { UserError } from "../util/userError.ts";
 
@@ -58,8 +59,7 @@ export async function init({ cwd, stack, commands }: InitOptions): Promise<numbe
     const exists = existsSync(file);
     say(`${exists ? "kept" : "created"} ${displayPath(path)}`);
     if (exists) continue;
-    mkdirSync(dirname(file), { recursive: true });
-    writeFileSync(file, text);
+    replaceFile(file, text);
   }
   say(`${ignoreSecrets(folder)} ${displayPath(".gitignore")}`);
   if (!hasThisDependency(folder)) {

@@ -1,5 +1,5 @@
-import { mkdirSync, readFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { type Packages, readImagePackages, recordUpdateCheck } from "../docker/packages.ts";
 import type { ClusterPlan } from "../model/clusterPlan.ts";
 import { loadPlan } from "../reconcile/loadPlan.ts";
@@ -31,7 +31,6 @@ export async function readPackageStatus(
     const cached: Packages | undefined = text && JSON.parse(text);
     const packages = await readImagePackages(plan, cached, queryApt);
     if (packages === undefined || packages === cached) return packages;
-    mkdirSync(dirname(file), { recursive: true });
     replaceFile(file, JSON.stringify(packages));
     await recordUpdateCheck(plan, packages);
     return packages;

@@ -1,6 +1,7 @@
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { ifFileExists } from "../util/project.ts";
+import { replaceFile } from "../util/replaceFile.ts";
 import { caFileOf } from "./pki/caFile.ts";
 
 /**
@@ -9,10 +10,7 @@ import { caFileOf } from "./pki/caFile.ts";
  */
 const fileOf = (stack: string) => join(dirname(caFileOf(stack)), "database");
 
-export function recordData(stack: string, database: string): void {
-  mkdirSync(dirname(fileOf(stack)), { recursive: true });
-  writeFileSync(fileOf(stack), database);
-}
+export const recordData = (stack: string, database: string): void => replaceFile(fileOf(stack), database);
 
 /** The name of the cluster's database; undefined if this checkout has no record of one. */
 export const recordedData = (stack: string): string | undefined =>

@@ -1,5 +1,5 @@
 import { once } from "node:events";
-import { basename, dirname } from "node:path";
+import { dirname } from "node:path";
 import { createInterface } from "node:readline";
 import { addAbortSignal, type Duplex, PassThrough } from "node:stream";
 import { buffer } from "node:stream/consumers";
@@ -241,10 +241,6 @@ export class Container {
     archive.finalize();
     // The typings ask for Node's older stream interface; the client only pipes it.
     await this.handle.putArchive(archive as unknown as NodeJS.ReadableStream, { path: directory });
-  }
-
-  async putFile(path: string, text: string): Promise<void> {
-    await this.putFiles(dirname(path), [{ path: basename(path), text, mode: 0o600 }]);
   }
 
   /** Reads a file, also from a stopped container. Undefined if the file or the container does not exist. */

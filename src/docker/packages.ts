@@ -66,7 +66,7 @@ export async function recordUpdateCheck(plan: ClusterPlan, { askedAt, newer }: P
   const newerSince = newer.length === 0 ? null : Math.min(...newer.map(({ since }) => since)) / 1000;
   const text = JSON.stringify({ askedAt: askedAt / 1000, newerSince });
   const file = `${paths.dataVolume}/packages.json`;
-  const write = ["sh", "-c", `cat > ${file}.new && mv ${file}.new ${file}`];
+  const write = ["sh", "-c", `cat > ${file}.new && sync ${file}.new && mv ${file}.new ${file}`];
   await Promise.allSettled(plan.nodes.map(({ name }) => containerOf(plan, name).run(write, text)));
 }
 

@@ -3,6 +3,7 @@ import { chmodSync, existsSync, linkSync, mkdirSync, readFileSync, rmSync, write
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { privateDir } from "../util/project.ts";
+import { syncFile } from "../util/replaceFile.ts";
 import { UserError } from "../util/userError.ts";
 
 /** The passphrase, as environment variables for Pulumi, and where it comes from. */
@@ -35,7 +36,7 @@ function createPassphrase(file: string): void {
   mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
   chmodSync(dirname(file), 0o700);
   const draft = `${file}.${process.pid}`;
-  writeFileSync(draft, `${randomBytes(32).toString("base64url")}\n`, { mode: 0o600 });
+  writeFileSync(draft, `${randomBytes(32).toString("base64url")}\n`, { mode: 0o600, flush: true });
   try {
     linkSync(draft, file);
   } catch (error) {
@@ -43,6 +44,7 @@ function createPassphrase(file: string): void {
   } finally {
     rmSync(draft);
   }
+  syncFile(file);
 }
 
 // Pulumi's format of `encryptionsalt` (pkg/secrets/passphrase in pulumi/pulumi 3.259): `v1:SALT:v1:NONCE:SEALED`, each in

@@ -1,6 +1,8 @@
 import { spawn } from "node:child_process";
+import { syncFile } from "../util/replaceFile.ts";
 import { awaitForegroundChild } from "../util/signals.ts";
 import { runCommand } from "../util/subprocess.ts";
+import { stackStateFile } from "./backend.ts";
 import type { Prepared } from "./prepared.ts";
 import type { ProgramVariables } from "./programVariables.ts";
 
@@ -14,9 +16,13 @@ export async function runPulumi(
   if (pulumi === undefined) throw new Error("runPulumi needs prepare({ pulumi: true })");
   // Without a terminal, Pulumi would put a line of dots between any two events.
   const quiet = !process.stdout.isTTY && ["up", "destroy"].includes(args[0]!) ? ["--suppress-progress"] : [];
-  return awaitForegroundChild(
+  const code = await awaitForegroundChild(
     spawn(pulumi.cli, [...args, ...quiet], { cwd: project, env: { ...process.env, ...variables }, stdio: "inherit" }),
   );
+  // Pulumi does not sync its state, which has the only copy of the passwords and of the CA's key.
+  const state = stackStateFile(prepared.backend, args[args.indexOf("--stack") + 1]!);
+  if (state) syncFile(state);
+  return code;
 }
 
 /** Runs the Pulumi CLI without a terminal; returns its stdout. Throws CommandError. */

@@ -1,5 +1,5 @@
-import { mkdirSync, readFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { stringify } from "yaml";
 import { type ClusterSpec, projectName } from "../model/clusterSpec.ts";
 import type { RawStack } from "../plan/stackFile/validate.ts";
@@ -26,7 +26,6 @@ export function saveProgramArguments({ stack, config, secure }: RawStack): void 
 }
 
 export function writeProgramText(name: string, text: string): void {
-  mkdirSync(dirname(fileOf(name)), { recursive: true });
   replaceFile(fileOf(name), text);
 }
 

@@ -1,5 +1,4 @@
-import { mkdirSync, statSync } from "node:fs";
-import { dirname } from "node:path";
+import { statSync } from "node:fs";
 import { clusterRecordCopyOf } from "../cluster/dataRecord.ts";
 import { containerOf } from "../docker/clusterContainers.ts";
 import { type Container, ignoreUnreachableHost } from "../docker/container.ts";
@@ -28,16 +27,15 @@ const file = "cluster.json";
 
 export async function writeClusterRecord({ plan, spec, found }: ClusterRecord): Promise<void> {
   const text = JSON.stringify({ ...specEnvironment(spec), FOUND: found, WRITTEN_AT: `${Date.now()}` });
-  const write = `cd ${paths.etcd} && printf %s "$1" > ${file}.new && sync ${file}.new && mv ${file}.new ${file}`;
+  // `sync -f` includes Docker's own files of new containers and images, which Docker does not sync.
+  const write = `cd ${paths.etcd} && printf %s "$1" > new && sync new && mv new ${file} && sync -f .`;
   const writes = containersWithRole(plan, "arbiter").map(async ({ name }) => {
     const arbiter = containerOf(plan, name);
     const result = await Shell.in(arbiter).run(write, text).catch(ignoreUnreachableHost);
     if (result) arbiter.stdoutOrThrow(["printf"], result);
   });
   await Promise.all(writes);
-  const copy = clusterRecordCopyOf(plan.stack);
-  mkdirSync(dirname(copy), { recursive: true });
-  replaceFile(copy, text);
+  replaceFile(clusterRecordCopyOf(plan.stack), text);
 }
 
 /** Undefined if the cluster does not exist, or an earlier release created it. The arbiter need not be running. */

@@ -41,11 +41,14 @@ class Promotion(PatchTest):
         self.ha.update_cluster_history()
         put.assert_not_called()
 
-    @fails_without("Postgresql._wait_promote")
+    @fails_without("Postgresql.call_nowait")
     def test_the_startup_process_is_woken(self) -> None:
         startup = mock.Mock()
         self.stub(promotion, children=None).side_effect = [[(startup, "postgres: shop: startup recovering")], []]
-        self.server._wait_promote(0)
+        self.stub(self.hooks.timeline, skip_used_timelines=None)
+        self.stub(self.server, pg_ctl=True)
+        self.stub(threading, Thread=mock.Mock())
+        self.server.promote(0, CriticalTask())
         startup.send_signal.assert_called_once_with(signal.SIGHUP)
 
     @fails_without("Postgresql.call_nowait")

@@ -1,6 +1,8 @@
+import os
 from unittest import mock
 
 import standby_site
+from files import read_text
 from patched_patroni import PRIMARY, PatchTest, fails_without
 from patroni import global_config
 
@@ -52,3 +54,11 @@ class Sites(PatchTest):
         demote = self.stub(self.ha, load_cluster_from_dcs=None, touch_member=True, post_bootstrap="", demote=None)
         self.ha.run_cycle()
         demote.assert_called_once_with("immediate-nolock")
+
+    @fails_without("Config.save_cache")
+    def test_the_role_of_a_site_is_synced_to_disk(self) -> None:
+        self.assign(self.patroni.config, _cache_needs_saving=True, _dynamic_configuration={"site": {"term": 3}})
+        fsync = self.stub(os, fsync=None)
+        self.patroni.config.save_cache()
+        self.assertEqual(read_text(f"{self.server.data_dir}/patroni.dynamic.json"), '{"site": {"term": 3}}')
+        self.assertEqual(fsync.call_count, 2)  # the file and its folder

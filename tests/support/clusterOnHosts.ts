@@ -63,6 +63,21 @@ export class ClusterOnHosts implements AsyncDisposable {
     }
   }
 
+  /** A cluster without `hosts`, whose commands run on the one simulated host. That becomes this process's Engine. */
+  static async startSingle(config: StackConfig): Promise<ClusterOnHosts> {
+    const hosts = await Hosts.start(1);
+    const cluster = await TestCluster.create({ mode: "quorum", ...config });
+    await distributeImage(engineAt(hosts.docker(1)), imageOf(cluster.spec), [], () => {});
+    process.env.DOCKER_HOST = hosts.docker(1);
+    cluster.before = hosts.from(1);
+    await cluster.start();
+    return new ClusterOnHosts(
+      hosts,
+      cluster,
+      cluster.plan.nodes.map((_, index) => index + 1),
+    );
+  }
+
   /** Two sites of one host each: `pg-1` and `pg-2` are on host 1 (east), `pg-3` and `pg-4` on host 2 (west). */
   static async startSites(config: StackConfig = {}): Promise<ClusterOnHosts> {
     const nodes = [1, 2, 3, 4].map((number) => ({ name: `pg-${number}`, host: `h${Math.ceil(number / 2)}` }));

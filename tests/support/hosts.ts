@@ -1,6 +1,6 @@
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdirSync, mkdtempSync, openSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, openSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { engineAt } from "../../src/docker/engine.ts";
@@ -18,7 +18,7 @@ const client = 250;
 
 /**
  * Several Docker hosts on one machine: each is a set of namespaces with an Engine of its own. A bridge in a further namespace joins
- * them, so that neither the machine's network nor its Engine is touched. Their folder outlives a `kill`, as a disk does. They end
+ * them, so that neither the machine's network nor its Engine is touched. Each Engine's data is on a loop device. They end
  * with this process, however it ends: their first process reads from it, and so does the process that removes their files.
  */
 export class Hosts implements Disposable {
@@ -27,6 +27,8 @@ export class Hosts implements Disposable {
   private readonly first = new Map<number, number>();
   /** Pairs of hosts, as `from to`, between which no packet passes. */
   private readonly blocked = new Set<string>();
+  /** Hosts whose disk is a copy, and still has the identity of the original Engine. */
+  private readonly copies = new Set<number>();
   private readonly links: ChildProcess[] = [];
   private net = "10.92.0";
   private readonly newest: readonly number[];
@@ -71,6 +73,8 @@ export class Hosts implements Disposable {
 
   /** Powers a host on: its disk is as it was, everything else is new. */
   async boot(host: number): Promise<void> {
+    const data = `${this.folder}/${host}`;
+    await this.prepareDisk(host);
     this.plugIn(host);
     for (const [from, to] of [...this.blocked].map((pair) => pair.split(" ").map(Number))) {
       if (from === host) this.blackhole(host, to!, "add");
@@ -82,9 +86,13 @@ export class Hosts implements Disposable {
     const dockerd = this.newest.includes(host)
       ? "PATH=/run/engine:$PATH dockerd --config-file /run/engine/daemon.json --default-ulimit nofile=1024:$(ulimit -Hn)"
       : `dockerd${this.newest.length > 0 ? " --storage-driver overlay2" : ""}`; // beside the newest, the classic store;
+    // `noauto_da_alloc`: as on XFS, a rename does not save a file that was not synced. `nobarrier`: this machine's
+    // own page cache counts as the disk.
     const script = `mount -t tmpfs tmpfs /run
+      mount -o loop,noauto_da_alloc,nobarrier,noinit_itable,discard,X-mount.mkdir ${this.disk(host)} ${data} || exit
+      ${this.copies.delete(host) ? `rm -rf ${data}/{network,engine-id}` : ""}
       ln -s ${this.folder}/engine /run/engine
-      ${dockerd} --data-root ${this.folder}/${host} --exec-root /run/docker --pidfile /run/docker.pid -H unix://${socket} --cgroup-parent /${this.name}-${host} &
+      ${dockerd} --data-root ${data} --exec-root /run/docker --pidfile /run/docker.pid -H unix://${socket} --cgroup-parent /${this.name}-${host} &
       cat > /dev/null`;
     const spaces = [
       "unshare",
@@ -112,26 +120,21 @@ export class Hosts implements Disposable {
     await until(answers, { timeout: 60_000, onTimeout });
   }
 
-  /**
-   * Gives a host that has never run the images of an idle host. Hard links take a second, and `docker load` half a minute of CPU time.
-   * With containerd's image store, which is a database, nothing is copied.
-   */
+  /** Gives a host that has never run the disk of a host that has only images. `docker load` is far slower. */
   copyImages(from: number, to: number): void {
-    if (!existsSync(`${this.folder}/${from}/overlay2`)) return;
-    mkdirSync(`${this.folder}/${to}`);
-    run(
-      "cp",
-      "--archive",
-      "--link",
-      ...["image", "overlay2"].map((each) => `${this.folder}/${from}/${each}`),
-      `${this.folder}/${to}`,
-    );
+    run("sync", "--file-system", this.mountPoint(from));
+    run("cp", this.disk(from), this.disk(to));
+    this.copies.add(to);
   }
 
-  /** A power failure. The host's link goes down first; otherwise the kernel would reset the connections of its peers. */
+  /**
+   * A power failure, which loses what was not synced. The host's link goes down first; otherwise the kernel would reset
+   * the connections of its peers.
+   */
   kill(host: number): void {
     run("ip", "-n", this.netns("switch"), "link", "set", `h${host}`, "down");
-    this.end(host);
+    run("python3", "-S", join(import.meta.dirname, "power_cut.py"), this.mountPoint(host), `${this.first.get(host)}`);
+    this.first.delete(host);
     run("ip", "netns", "del", this.netns(host));
     // The link's other end may be gone with the namespace.
     unlessGone(() => run("ip", "-n", this.netns("switch"), "link", "del", `h${host}`));
@@ -139,7 +142,7 @@ export class Hosts implements Disposable {
 
   /** The host must be powered off. */
   replaceDisk(host: number): void {
-    rmSync(`${this.folder}/${host}`, { recursive: true });
+    rmSync(this.disk(host));
   }
 
   /** Makes a host's Engine unreachable, or reachable again. Its containers keep running. */
@@ -192,6 +195,17 @@ export class Hosts implements Disposable {
   }
 
   private netns = (name: string | number): string => `hosts-${this.name}-${name}`;
+
+  private disk = (host: number): string => `${this.folder}/${host}.disk`;
+  /** Only a running host has its disk mounted, so that nothing stays mounted when the host ends. */
+  private mountPoint = (host: number): string => `/proc/${this.first.get(host)}/root${this.folder}/${host}`;
+
+  private async prepareDisk(host: number): Promise<void> {
+    const disk = this.disk(host);
+    if (!existsSync(disk)) run("mkfs.ext4", "-q", "-E", "lazy_itable_init=1,lazy_journal_init=1", disk, "32G");
+    const isReleased = async () => run("losetup", "--associated", disk) === "" || undefined;
+    await until(isReleased, { timeout: 60_000, onTimeout: () => new Error(`processes still use ${disk}`) });
+  }
 
   private blackhole(from: number, to: number, action: "add" | "del"): void {
     run("ip", "-n", this.netns(from), "route", action, "blackhole", this.address(to));

@@ -1,4 +1,5 @@
 import { hash } from "node:crypto";
+import { basename } from "node:path";
 import type { FileEntry } from "../../docker/container.ts";
 import type { JobContainer } from "../../docker/job.ts";
 import { paths } from "../../model/paths.ts";
@@ -32,6 +33,14 @@ export async function compareFiles(job: JobContainer, declared: readonly TextFil
   };
 }
 
+/** Replaces each file atomically and durably. Docker alone would remove the old file first, and sync nothing. */
+export async function replaceFiles(job: JobContainer, files: readonly FileEntry[]): Promise<void> {
+  const drafts = files.map((file) => ({ ...file, path: `${file.path}.new` }));
+  await job.container.putFiles(paths.config, drafts);
+  const script = `cd ${paths.config}; sync -f .; for file; do mv -fT "$file.new" "$file"; done; sync -f .`;
+  await job.run(["sh", "-ec", script, "sh", ...files.map(({ path }) => path)]);
+}
+
 /** Records the files' checksums once all containers have loaded them. By these, and `image`, `status` finds damaged files and outdated hosts. */
 export async function recordLoadedFiles(
   job: JobContainer,
@@ -39,7 +48,8 @@ export async function recordLoadedFiles(
   image: string,
 ): Promise<void> {
   const lines = declared.map((file) => `${hashOf(file)}  ${file.path}\n`);
-  await job.container.putFile(paths.checksums, `${imageComment}${image}\n${lines.join("")}`);
+  const text = `${imageComment}${image}\n${lines.join("")}`;
+  await replaceFiles(job, [{ path: basename(paths.checksums), text, mode: 0o600 }]);
 }
 
 const hashOf = ({ text }: TextFile): string => hash("sha256", text);

@@ -13,6 +13,7 @@ import {
 import { dirname, join, relative } from "node:path";
 import { fileBackendFolder } from "../../pulumi/backend.ts";
 import { ifFileExists, projectDir } from "../../util/project.ts";
+import { syncFile } from "../../util/replaceFile.ts";
 
 /**
  * The CA file for clients on this machine: in the checkout, or next to a Pulumi state that several checkouts share,
@@ -46,4 +47,5 @@ export function provideCaFile(stack: string, caCertificate: string, project?: st
   } finally {
     closeSync(handle);
   }
+  syncFile(file);
 }

@@ -111,7 +111,7 @@ async function deleteBackups({ plan, node }: Subscriber): Promise<Disposable | u
 async function swapDataDirectory({ plan, node, container }: Subscriber, job: Container): Promise<void> {
   // A clean shutdown would wait for the WAL archive, which has been deleted.
   await container.handle.kill();
-  await job.run(["mv", "--exchange", "--no-target-directory", stagingDir, paths.data]);
+  await job.run(["sh", "-ec", 'sync -f "$0"; mv --exchange -T "$0" "$1"; sync -f "$1"', stagingDir, paths.data]);
   await container.handle.start();
   await job.run(["rm", "-rf", stagingDir]);
   const patroni = new Patroni(plan, plan.scopes.find(({ name }) => name === node)!);

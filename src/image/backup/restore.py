@@ -15,7 +15,7 @@ import tablespaces
 from archived_wal import Archive
 from direct_access import require_reachable
 from disk_space import require_disk_space
-from files import read_text, write_text
+from files import rename_folder, read_text, write_text
 from pgbackrest import ALL_PROCESSES, local_options, pgbackrest
 from programs import Failure, Log
 from repository import info
@@ -96,7 +96,7 @@ def restore_server(stanza: str, data: str, options: list[str], log: Log) -> str 
                 os.remove(f"{copy}/patroni.dynamic.json")
         make_site_primary(f"{copy}/patroni.dynamic.json")
         tablespaces.move_restored(copy, volume, f"{volume}/tablespaces-{int(time.time())}", known)
-        os.rename(copy, data)
+        rename_folder(copy, data)
         return reached
     except TargetNotCovered as failure:
         if FOLLOWS in options and isinstance(failure, NoBackup):

@@ -2,6 +2,7 @@
 
 import errno
 import os
+import subprocess
 
 
 def read_text(path: str, absent: str | None = None) -> str:
@@ -26,10 +27,17 @@ def write_text(path: str, text: str, sync: bool = True) -> None:
             os.fsync(file.fileno())
     os.replace(file.name, path)
     if sync:
-        sync_folder(os.path.dirname(path) or ".")
+        sync_path(os.path.dirname(path) or ".")
 
 
-def sync_folder(path: str) -> None:
+def rename_folder(source: str, target: str) -> None:
+    """After a power failure, a folder that has its new name also has all of its content."""
+    subprocess.run(["sync", "--file-system", source], check=True)
+    os.rename(source, target)
+    sync_path(os.path.dirname(target))
+
+
+def sync_path(path: str) -> None:
     handle = os.open(path, os.O_RDONLY)
     try:
         os.fsync(handle)

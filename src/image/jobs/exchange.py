@@ -11,6 +11,7 @@ import shutil
 import sys
 
 import tablespaces
+from files import rename_folder
 from programs import run
 
 
@@ -25,7 +26,7 @@ def remove(volume: str) -> None:
     """Renames `data` before deleting it, so that it is never half a database. `clone` removes what is left of `data.new`."""
     tablespaces.remove_data(f"{volume}/data.new")
     if os.path.exists(f"{volume}/data"):
-        os.rename(f"{volume}/data", f"{volume}/data.new")
+        rename_folder(f"{volume}/data", f"{volume}/data.new")
         tablespaces.remove_data(f"{volume}/data.new")
 
 
@@ -42,6 +43,7 @@ def swap(volume: str, name: str) -> None:
     if os.path.exists(kept):
         tablespaces.move_into_data(kept)
         print("kept")
+    run("sync", "--file-system", volume)
 
 
 def main(command: str, *arguments: str) -> None:

@@ -21,7 +21,7 @@ from typing import Any
 
 import tablespaces
 from disk_space import NoDiskSpace, require_disk_space
-from files import read_text, write_text
+from files import rename_folder, read_text, write_text
 from programs import Failure, run, run_with_progress
 from repository import info
 from timeline_conflict import read_conflict
@@ -213,7 +213,7 @@ def main() -> None:
         "seconds": round(time.monotonic() - started, 2),
     }
     write_text(f"{volume}/clone.json", json.dumps(report))
-    os.rename(copy, options.datadir)
+    rename_folder(copy, options.datadir)
     with contextlib.suppress(FileNotFoundError):
         os.remove(FAILURES)
     source = f"the backup {report['backup']}" if "backup" in report else "a base backup"

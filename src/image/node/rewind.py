@@ -18,8 +18,8 @@ import time
 from typing import NoReturn
 
 import tablespaces
-from files import read_text, write_text
-from programs import NO_TIMEOUTS, execute, run
+from files import rename_folder, sync_path, read_text, write_text
+from programs import NO_TIMEOUTS, execute
 from site_topology import topology
 from wal import ARCHIVE_SLOT, MESSAGE_PREFIX, SEGMENT, file_name, is_wal_file, newest_timeline, position, segment
 from wal_directory import FORCED_FAILOVERS, local_history
@@ -77,7 +77,7 @@ def rewind(data: str, slot: bytes | None, diverged_segment: int) -> subprocess.C
     aside = f"{data}.rewinding"
     shutil.rmtree(aside, ignore_errors=True)
     os.rename(data, aside)
-    run("sync", os.path.dirname(data))
+    sync_path(os.path.dirname(data))
     result = subprocess.run(["pg_rewind", *(aside if each == data else each for each in arguments)])
     if result.returncode == 0:
         remove_diverged_wal(f"{aside}/pg_wal", diverged_segment)
@@ -85,8 +85,7 @@ def rewind(data: str, slot: bytes | None, diverged_segment: int) -> subprocess.C
             os.makedirs(f"{aside}/{SLOT_FOLDER}", mode=0o700, exist_ok=True)
             with open(f"{aside}/{SLOT_FOLDER}/state", "wb") as file:
                 file.write(slot)
-            run("sync", f"{aside}/{SLOT_FOLDER}/state", f"{aside}/{SLOT_FOLDER}", f"{aside}/pg_replslot")
-        os.rename(aside, data)
+        rename_folder(aside, data)
     return result
 
 
@@ -180,7 +179,7 @@ def set_aside(data: str, timeline: int, lsn: str, commits: list[datetime.datetim
         "forced": forced,
     }
     write_text(f"{data}/diverged.json", json.dumps(report))
-    os.rename(data, kept)
+    rename_folder(data, kept)
     tablespaces.move_into_data(kept)
     sys.exit(f"{len(commits)} transactions exist only on this node: its data is kept in {kept}, and it is cloned again")
 

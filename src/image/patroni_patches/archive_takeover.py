@@ -4,7 +4,6 @@ import contextlib
 import signal
 import threading
 import time
-from collections.abc import Callable
 from typing import Any
 
 import psycopg2
@@ -37,8 +36,7 @@ class ArchiveTakeover:
         if not self.has_backups and self.server.state == "running":
             self.server.slots_handler._query(DROP)
 
-    def call_and_take_over(self, call: Callable[[str], None], event: str) -> None:
-        call(event)
+    def on_event(self, event: str) -> None:
         if event in ("on_start", "on_role_change") and not self.server.bootstrapping:
             self.changes += 1
             threading.Thread(target=self.take_over, args=(self.changes,), daemon=True).start()

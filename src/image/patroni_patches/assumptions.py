@@ -23,8 +23,7 @@ ASSUMPTIONS = {
     "PatroniRequest.request": "ha:Ha.fetch_node_status: request timeout retries 0 _MemberStatus unknown",
     # Promotion
     "Postgresql.promote": "ha:Ha.enforce_primary_role: try_run_async state_handler promote",
-    "Postgresql._wait_promote": "postgresql:Postgresql.promote: pg_ctl _wait_promote",
-    "Postgresql.call_nowait": "postgresql:Postgresql.promote: set_role call_nowait ON_ROLE_CHANGE",
+    "Postgresql.call_nowait": "postgresql:Postgresql.promote: pg_ctl set_role call_nowait _wait_promote",
     "Postgresql.start": "postgresql:Postgresql.follow: is_running start",
     "Etcd3.set_history_value": "ha:Ha.update_cluster_history: get_history set_history_value dumps",
     # Stopping and restarting a primary
@@ -64,6 +63,7 @@ ASSUMPTIONS = {
     "etcd.time": "dcs.etcd3:Etcd3Client.api_execute: stoptime time time",
     "etcd3.time": "dcs.etcd3:Etcd3._do_refresh_lease: _last_lease_refresh time time",
     # Two sites
+    "Config.save_cache": "config:Config.save_cache: _cache_needs_saving json dynamic_configuration _cache_file",
     "Ha.get_remote_member": "ha:Ha.get_remote_member: no_replication_slot conn_kwargs RemoteMember",
     "Ha._get_node_to_follow": "ha:Ha.follow: _get_node_to_follow RemoteMember has_lock",
     "Ha.reinitialize": "ha:Ha.reinitialize: is_unlocked has_lock _do_reinitialize",

@@ -1,5 +1,6 @@
 """Applies all patches to Patroni. docs/reference/patroni-patches.md lists each one with its purpose and its test."""
 
+import json
 import logging
 import socket
 import threading
@@ -28,7 +29,7 @@ from patroni.postgresql.config import ConfigHandler
 from patroni.postgresql.rewind import Rewind
 from patroni.request import PatroniRequest
 from primary_shutdown import close_api, drain_and_stop
-from promotion import speed_up_promotion
+from files import write_text
 from role_endpoint import serve_role
 from shared_hooks import SharedHooks
 from site_link import SiteLink
@@ -59,6 +60,16 @@ def accept_with_current_certificate(server: Any) -> tuple[Any, Any]:
     return context.wrap_socket(connection, server_side=True, do_handshake_on_connect=False), address
 
 
+def save_dynamic_configuration(config: Any) -> None:
+    """Patroni does not sync this file. After the loss of etcd, it alone has the site's role and the quorum settings."""
+    if config._cache_needs_saving:
+        try:
+            write_text(config._cache_file, json.dumps(config.dynamic_configuration))
+            config._cache_needs_saving = False
+        except OSError as error:  # the next cycle tries again
+            logging.getLogger(__name__).error("cannot save the dynamic configuration: %s", error)
+
+
 def run_patroni(config: str, start_server: Callable[..., None]) -> None:
     apply(start_server)
     await_etcd(Config(config)["etcd3"])
@@ -85,7 +96,7 @@ def apply(start_server: Callable[..., None]) -> None:
     wrap(ConfigHandler, "write_postgresql_conf", write_standby_names)
     wrap(Postgresql, "synchronous_standby_names", collapse_star)
     wrap(Postgresql, "stop", drain_and_stop)
-    wrap(Postgresql, "_wait_promote", speed_up_promotion)
+    replace(Config, "save_cache", save_dynamic_configuration)
     wrap(psycopg, "connect", with_session_options)
     # A rewind or a crash recovery would first wait for each queued file to be archived; `archive_takeover` queues them later.
     replace(Rewind, "_archive_ready_wals", lambda _: None)
@@ -104,7 +115,6 @@ def patch_instance_and_run(run: Callable[[Any], None], patroni: Any) -> None:
     wrap(patroni.ha, "recover", hooks.election.data.recover)
     wrap(patroni.ha, "process_unhealthy_cluster", hooks.switchover.cancel_if_stalled)
     wrap(patroni.ha._rewind, "pg_rewind", hooks.primary_config.restore_and_rewind)
-    wrap(server, "call_nowait", hooks.archive.call_and_take_over)
     wrap(server, "set_state", hooks.role.set_and_wake)
     wrap(server.sync_handler, "current_state", DisconnectedStandbys(server).keep_votes)
     add_endpoint(RestApiHandler, "missing_slots", hooks.slot_sync.missing)

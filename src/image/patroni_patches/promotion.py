@@ -25,7 +25,6 @@ from patching import wrap
 from programs import Failure
 from repository import archive_entries, raw_info
 from wal import newest_timeline
-from wal_directory import copy_partial_segments
 
 # Seconds from the node's start to wait for the repository's first response, and between queries.
 FIRST_RESPONSE_TIMEOUT, INTERVAL = 3, 120
@@ -35,7 +34,8 @@ RESERVED = "# taken, by what this server does not know\n"  # the content of plac
 
 
 def is_reserved(path: str) -> bool:
-    return read_text(path) == RESERVED
+    """A power failure may have emptied a placeholder. PostgreSQL syncs its own history files."""
+    return read_text(path).strip("\0") in (RESERVED, "")
 
 
 def reserve(folder: str, taken: int) -> None:
@@ -116,15 +116,6 @@ def newest_archived_timeline(stanza: str) -> int:
 
 
 # ---- The end of recovery
-
-
-def speed_up_promotion(wait: Callable[..., Any], self: Any, seconds: float) -> Any:
-    """Wraps `Postgresql._wait_promote`, which returns once the server is promoted."""
-    wake_startup_process(self.is_running())
-    promoted = wait(self, seconds)
-    if promoted:
-        threading.Thread(target=copy_partial_segments, args=(f"{self.data_dir}/pg_wal",), daemon=True).start()
-    return promoted
 
 
 def wake_startup_process(server: psutil.Process | None) -> None:

@@ -2,6 +2,7 @@
 
 import logging
 import signal
+import threading
 from collections.abc import Callable
 from typing import Any
 
@@ -16,7 +17,7 @@ from member_slots import recreate_invalid_slots
 from patching import wrap
 from patroni.ha import _MemberStatus
 from primary_shutdown import await_successor
-from promotion import UnusedTimeline
+from promotion import UnusedTimeline, wake_startup_process
 from recovery_conflicts import RecoveryConflicts
 from role_endpoint import RoleMonitor
 from site_link import SiteLink
@@ -27,6 +28,7 @@ from standby_sessions import without_clients
 from standby_site import StandbySite
 from switchover import Switchover
 from tablespaces import create_missing_folders
+from wal_directory import WAL, copy_partial_segments
 
 logger = logging.getLogger(__name__)
 
@@ -61,6 +63,7 @@ class SharedHooks:
         wrap(self.ha, "follow", self.follow)
         wrap(self.server, "follow", self.configure_standby)
         wrap(self.server, "promote", self.promote)
+        wrap(self.server, "call_nowait", self.run_callback)
         wrap(self.server.slots_handler, "sync_replication_slots", self.sync_slots)
 
     def load_cluster(self, load: Callable[[], None]) -> None:
@@ -121,7 +124,15 @@ class SharedHooks:
         with without_clients(self.server.is_running()):
             promoted = promote(*arguments, **options)
         self.link.due.set()
+        if promoted:
+            threading.Thread(target=copy_partial_segments, args=(WAL,), daemon=True).start()
         return promoted
+
+    def run_callback(self, call: Callable[[str], None], event: str) -> None:
+        call(event)
+        self.archive.on_event(event)
+        if event == "on_role_change" and self.server.role == "promoted":  # just after `pg_ctl promote`
+            wake_startup_process(self.server.is_running())
 
     def sync_slots(self, sync: Callable[[Any, Any], Any], cluster: Any, tags: Any) -> Any:
         """Runs every second. Errors, as from a stopping server, are only logged: Patroni would demote the primary."""

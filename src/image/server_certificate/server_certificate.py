@@ -18,6 +18,7 @@ import tempfile
 import threading
 import time
 from pathlib import Path
+from files import sync_path
 from typing import NamedTuple
 
 from files import read_text
@@ -118,6 +119,7 @@ def install(bundle: str, path: Path) -> None:
     for each in (TARGET, file.name):
         shutil.chown(each, "postgres")
     os.replace(file.name, path)
+    sync_path(str(TARGET))
     print(f"installed a new certificate for {path.stem}", flush=True)
 
 

@@ -38,7 +38,7 @@ export async function createDisabledSubscription(
   const paths = Object.fromEntries(Object.keys(files).map((key) => [key, tlsPath(target, key)]));
   for (const node of target.nodes)
     for (const [key, path] of Object.entries(paths))
-      await node.run(["sh", "-c", 'umask 077; cat > "$1"', "sh", path], files[key]);
+      await node.run(["sh", "-c", 'umask 077; cat > "$1" && sync -f "$1"', "sh", path], files[key]);
   await asSuperuser(target, async (client) => {
     // The password is a bind parameter, not statement text, so `pg_stat_activity` does not show it either.
     await client.query(`set ${noStatementLogging.join("; set ")};

@@ -97,7 +97,7 @@ export async function startReceiverJob(restore: RestoreContext, node: NodePlan):
 /** Moves restored data from the backup host to the node's host. */
 export async function transferData(job: Container, volumeJob: Container, folder: string): Promise<void> {
   const [name, partial] = [basename(folder), `${folder}.restoring`];
-  const receive = `rm -rf ${partial} && mkdir ${partial} && tar -C ${partial} -xf - && mv ${partial}/${name} ${folder} && rmdir ${partial} && echo whole`;
+  const receive = `rm -rf ${partial} && mkdir ${partial} && tar -C ${partial} -xf - && sync -f ${partial} && mv ${partial}/${name} ${folder} && rmdir ${partial} && sync ${folder} && echo whole`;
   const [from, to] = await Promise.all([
     job.open(["tar", "-C", mountPath, "-cf", "-", name]),
     volumeJob.open(["sh", "-c", receive]),

@@ -1,4 +1,4 @@
-import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { parseDocument } from "yaml";
 import { refuseUnavailablePorts } from "../../docker/ports.ts";
@@ -10,6 +10,7 @@ import { loadSpecFromFile } from "../../plan/stackFile/fromFile.ts";
 import { commandLine } from "../../util/commandLine.ts";
 import { say } from "../../util/progress.ts";
 import { projectDir } from "../../util/project.ts";
+import { replaceFile } from "../../util/replaceFile.ts";
 import { UserError } from "../../util/userError.ts";
 
 /** What to do after a restore into the new stack `stack` has failed. */
@@ -23,7 +24,7 @@ export const pendingRestoreLine = (stack: string, as: string) =>
 export function markRestored(stack: string, as: string): void {
   const file = join(projectDir, stackConfigPath(as));
   const text = readFileSync(file, "utf8");
-  writeFileSync(file, text.replace(pendingRestoreLine(stack, as), `# Restored from the backups of ${stack}.\n`));
+  replaceFile(file, text.replace(pendingRestoreLine(stack, as), `# Restored from the backups of ${stack}.\n`));
 }
 
 /** Writes the new stack's file: `text`, the file of the source stack, with free ports and marked as waiting for its data. */
@@ -44,7 +45,7 @@ export async function writeStackFile(spec: ClusterSpec, text: string, as: string
   const hasCronJobs = plan.scopes.some(({ settings }) => /\bpg_cron\b/.test(settings));
   // The effects of pg_cron jobs, such as sending mail, are meant for the original cluster only.
   if (hasCronJobs) document.setIn([...configPath("parameters"), "cron.launch_active_jobs"], false);
-  writeFileSync(file, pendingRestoreLine(stack, as) + document.toString());
+  replaceFile(file, pendingRestoreLine(stack, as) + document.toString());
   try {
     await loadSpecFromFile(projectDir, as);
   } catch (error) {

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
-import { mkdirSync, readdirSync, readFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import { parseDocument } from "yaml";
 import { certificatesToRenew } from "../../cluster/pki/certificates.ts";
 import { hashSchema } from "../../features/logical/schemaFiles.ts";
@@ -46,6 +46,5 @@ export const isUnchanged = (stack: string, hash: string | undefined): boolean =>
   hash !== undefined && ifFileExists(() => readFileSync(hashFile(stack), "utf8")) === hash;
 
 export function saveInputHash(stack: string, hash: string | undefined): void {
-  mkdirSync(dirname(hashFile(stack)), { recursive: true });
   replaceFile(hashFile(stack), hash ?? "");
 }

@@ -21,6 +21,10 @@ const powerOff = async ({ hosts }: ClusterOnHosts, node: number) => {
   hosts.kill(hostOf(node));
   return () => hosts.boot(hostOf(node));
 };
+const powerOffBoth = async ({ hosts }: ClusterOnHosts) => {
+  for (const host of [1, 2]) hosts.kill(host);
+  return () => Promise.all([1, 2].map((host) => hosts.boot(host)));
+};
 const faults = Object.entries<Inject>({
   "kill the primary": (sites, from) => kill(sites, `pg-${from}`),
   "kill the candidate": (sites, _, to) => kill(sites, `pg-${to}`),
@@ -28,6 +32,7 @@ const faults = Object.entries<Inject>({
   "kill the candidate's etcd": (sites, _, to) => kill(sites, `arbiter-h${hostOf(to)}`),
   "power off the primary site": (sites, from) => powerOff(sites, from),
   "power off the standby site": (sites, _, to) => powerOff(sites, to),
+  "power off both sites": powerOffBoth,
   "cut the link": async (sites) => {
     sites.link("down");
     return () => sites.link("up");
@@ -61,5 +66,14 @@ test("no fault during a switchover between sites loses an acknowledged transacti
     await clients.request("primary");
     expect((await clients.request("check")).violations).toEqual({});
   }
-  expect((await clients.request("check")).counts.primaries).toBeGreaterThan(1);
+  // A switchover that has ended stays in force.
+  const to = (await sites.awaitReplication()) > 2 ? 1 : 3;
+  await sites.cluster.run("switchover", "--to", `pg-${to}`);
+  const powerOn = await powerOffBoth(sites);
+  await powerOn();
+  expect(hostOf(await sites.awaitReplication())).toBe(hostOf(to));
+  await clients.request("primary");
+  const { violations, counts } = await clients.request("check");
+  expect(violations).toEqual({});
+  expect(counts.primaries).toBeGreaterThan(1);
 });

@@ -80,6 +80,11 @@ class UnusedTimeline(unittest.TestCase):
         promotion.release(self.folder)
         self.assertEqual(len(self.histories()), 4)
 
+    def test_a_placeholder_that_a_power_failure_has_emptied_is_released(self) -> None:
+        self.add("00000004.history")
+        promotion.release(self.folder)
+        self.assertEqual(self.histories(), ["00000003.history"])
+
     def test_in_a_failover_nothing_is_taken(self) -> None:
         for taken in (1, 2, 3):
             promotion.reserve(self.folder, taken)
