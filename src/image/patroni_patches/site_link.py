@@ -105,7 +105,7 @@ class SiteLink:
         """Makes this site primary, with this node as its leader. In a standby site, any node may take the leader key: none writes."""
         if not (self.dcs.take_leader() and self.write_state(cluster, site)):
             return False
-        self.note(has_asked=True, confirmed_at=time.monotonic())
+        self.note(**rule.AFTER_PROMOTION)
         self.reached_at = time.monotonic()
         self.ha.wakeup()
         return True

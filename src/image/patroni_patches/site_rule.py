@@ -11,6 +11,9 @@ from collections.abc import Mapping
 from typing import Any, Literal, NamedTuple
 
 INITIAL = {"term": 0, "alone": True}
+# What a site knows once it is made primary. With fencing, it then needs a confirmation of its own: a handover may have
+# been under way for so long that its sender has been promoted again.
+AFTER_PROMOTION = {"has_asked": True, "confirmed_at": float("-inf")}
 
 
 class Report(NamedTuple):
