@@ -127,11 +127,9 @@ function readParameter(name: string, value: unknown, context: ValidationContext)
     return { problem: "is not a valid parameter name", allowed: "a name such as auto_explain.log_min_duration" };
   }
   const parameter = findParameter(context, name);
-  if (parameter === undefined || parameter.context === "internal") {
+  if (parameter === undefined) {
     const names = knownParameters(context).map((each) => each.name);
-    const remedy = parameter
-      ? "remove it"
-      : (suggest(name, names) ?? "remove it; the name of an extension's parameter contains a dot");
+    const remedy = suggest(name, names) ?? "remove it; the name of an extension's parameter contains a dot";
     const settings = `PostgreSQL ${versionOf(context)}`;
     return { problem: `is not a setting of ${settings}`, allowed: `the settings of ${settings}`, remedy };
   }

@@ -2,13 +2,13 @@ import postgres17 from "./17.json" with { type: "json" };
 import postgres18 from "./18.json" with { type: "json" };
 import postgres19 from "./19.json" with { type: "json" };
 
-/** One row of PostgreSQL's `pg_settings`. Limits are in `unit`. */
+/** A row of PostgreSQL's `pg_settings` that can be set. Limits are in `unit`. */
 export interface Parameter {
   /** PostgreSQL's own spelling; names are compared case-insensitively. */
   readonly name: string;
   readonly vartype: "bool" | "string" | "enum" | "integer" | "real";
-  /** When a change takes effect: `postmaster` at a restart, `internal` never, all others at a reload. */
-  readonly context: "internal" | "postmaster" | "sighup" | "superuser-backend" | "backend" | "superuser" | "user";
+  /** When a change takes effect: `postmaster` at a restart, all others at a reload. */
+  readonly context: "postmaster" | "sighup" | "superuser-backend" | "backend" | "superuser" | "user";
   /** The built-in default (`boot_val`). */
   readonly boot: string;
   readonly unit?: Unit;
