@@ -1,2 +1,3 @@
 self-hosted-runner:
-  labels: [postgres-cluster]
+  # This version of actionlint does not know GitHub's ubuntu-26.04.
+  labels: [postgres-cluster, ubuntu-26.04]

@@ -8,7 +8,7 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -22,4 +22,4 @@ jobs:
         run: |
           docker pull postgres:15
           sudo chown -R root:root .
-          sudo -H env "PATH=$PATH" .ci/run
+          sudo -H env "PATH=$PATH" TEST_PGDG=1 .ci/run

@@ -1,5 +1,6 @@
 # Runs `up` after a merge, on the Docker host itself: a self-hosted runner with the label `postgres-cluster`.
 # Does nothing until the repository variable STACKS lists the stacks to deploy, such as ["quorum"].
+# WARNING: whoever can open a pull request can take over that runner. Read docs/how-to/pull-requests.md first.
 name: Deploy
 on:
   push:
