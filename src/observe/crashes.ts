@@ -85,7 +85,7 @@ export function parseCrashes(log: string): readonly Crash[] {
 }
 
 /** Whether the container's peak memory usage is below its current limit; false if unknown. */
-async function hasMemoryHeadroom(container: Container): Promise<boolean> {
+export async function hasMemoryHeadroom(container: Pick<Container, "exec">): Promise<boolean> {
   const result = await container.exec(["sh", "-c", memoryScript]).catch(ignoreNotRunning);
   if (result?.exitCode !== 0) return false;
   const [peak, limit] = result.stdout.trim().split(/\s+/).map(Number);

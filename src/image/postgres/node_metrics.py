@@ -74,11 +74,12 @@ def disk_usage_metrics(sizes: list[Metric] | None) -> Iterator[Metric]:
             yield Metric("disk_used_bytes", size, {"by": by})
 
 
-def memory_metrics() -> Iterator[Metric]:
+def memory_metrics(group: str = "/sys/fs/cgroup") -> Iterator[Metric]:
     """Reads the container's memory statistics from cgroup v2 or v1."""
-    group = "/sys/fs/cgroup"
     if os.path.exists(f"{group}/memory.max"):
         used, limit, events = "memory.current", "memory.max", "memory.events"
+    elif not os.path.exists(f"{group}/memory"):
+        return  # without a memory cgroup, as on Raspberry Pi OS; `up` warns of that
     else:
         used, limit, events = (f"memory/memory.{each}" for each in ("usage_in_bytes", "limit_in_bytes", "oom_control"))
     read = lambda path: read_text(f"{group}/{path}").strip()

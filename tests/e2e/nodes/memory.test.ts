@@ -1,15 +1,21 @@
 import pg from "pg";
-import { expect, test } from "vitest";
-import { startCluster } from "../../support/cluster.ts";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { requestPatroni } from "../../../src/postgres/patroni.ts";
+import { startCluster, type TestCluster } from "../../support/cluster.ts";
 
 const greedy = "select count(*) from (select g, count(*) from generate_series(1, 12000000) g group by g) x";
 
-test("a query that exceeds the node's memory fails without a crash, and `status` names it", async () => {
-  await using cluster = await startCluster("async", {
+let cluster: TestCluster;
+beforeAll(async () => {
+  cluster = await startCluster("async", {
     nodes: [{ name: "pg-1" }],
     resources: { memory: "512MB" },
     backups: { enabled: false },
   });
+});
+afterAll(() => cluster?.[Symbol.asyncDispose]());
+
+test("a query that exceeds the node's memory fails without a crash, and `status` names it", async () => {
   const state = () =>
     cluster.sql(
       "pg-1",
@@ -40,4 +46,25 @@ test("a query that exceeds the node's memory fails without a crash, and `status`
   const [large, ...others] = (await cluster.shell("pg-1", bounds)).trim().split("\n").map(Number);
   expect(others).toEqual([]);
   expect(large! - small!).toBeCloseTo(0.9 * 2 ** 29, -6);
+});
+
+// With the cgroup version of this machine. The nightly workflow requires v2.
+test("the kernel enforces the memory limit, and the metrics and `status` report its OOM kill", async () => {
+  const metric = async (name: string) => {
+    const { body } = (await requestPatroni(cluster.container("pg-1"), "GET", "/metrics"))!;
+    return Number(new RegExp(`^\\w+_memory_${name}\\S* (.+)`, "m").exec(body)![1]);
+  };
+  const limit = cluster.plan.nodes[0]!.resources.memory;
+  expect([await metric("limit_bytes"), await metric("kills_total")]).toEqual([limit, 0]);
+  expect(await metric("used_bytes")).toSatisfy((bytes: number) => bytes > 2 ** 24 && bytes < limit);
+  // Each session stays below the bound for one process.
+  const hold = `select pg_sleep(60), length(text) from repeat('x', ${Math.round(limit * 0.3)}) text`;
+  const results = await Promise.allSettled(
+    [1, 2, 3, 4].map(() => cluster.sql("pg-1", `set work_mem = '1GB'; ${hold}`)),
+  );
+  expect(results.map(({ status }) => status)).not.toContain("fulfilled");
+  expect(await metric("kills_total")).toBeGreaterThan(0);
+  await expect
+    .poll(async () => (await cluster.try("status")).stdout, { timeout: 60_000 })
+    .toMatch(/crashes: pg-1: .*memory/);
 });
