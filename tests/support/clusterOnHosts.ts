@@ -1,11 +1,13 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
+import { text } from "node:stream/consumers";
 import { imageOf } from "../../src/docker/buildImage.ts";
 import { distributeImage } from "../../src/docker/distributeImage.ts";
 import { engineAt } from "../../src/docker/engine.ts";
 import type { Account, WitnessOptions } from "../../src/operations/drill/witness.ts";
 import { projectDir } from "../../src/util/project.ts";
+import { checkOut } from "./checkOut.ts";
 import { type StackConfig, TestCluster } from "./cluster.ts";
 import { Hosts } from "./hosts.ts";
 import { isServerDown } from "./nodes.ts";
@@ -35,6 +37,7 @@ export class ClusterOnHosts implements AsyncDisposable {
     nodes = count,
     config: StackConfig = {},
     sites: readonly string[] = [],
+    revision?: string,
   ): Promise<ClusterOnHosts> {
     const all = Array.from({ length: count }, (_, index) => index + 1);
     const hosts = await Hosts.start(1);
@@ -51,7 +54,8 @@ export class ClusterOnHosts implements AsyncDisposable {
         nodes: all.slice(0, nodes).map((host) => ({ name: `pg-${host}`, host: `h${host}` })),
         ...config,
       });
-      await distributeImage(engineAt(hosts.docker(1)), imageOf(cluster.spec), [], () => {});
+      if (revision) checkOut(cluster, revision);
+      else await distributeImage(engineAt(hosts.docker(1)), imageOf(cluster.spec), [], () => {});
       for (const host of all.slice(1)) hosts.copyImages(1, host);
       await Promise.all(all.slice(1).map((host) => hosts.boot(host)));
       cluster.before = hosts.fromOutside;
@@ -68,6 +72,7 @@ export class ClusterOnHosts implements AsyncDisposable {
     const hosts = await Hosts.start(1);
     const cluster = await TestCluster.create({ mode: "quorum", ...config });
     await distributeImage(engineAt(hosts.docker(1)), imageOf(cluster.spec), [], () => {});
+    await text(await engineAt(hosts.docker(1)).loadImage(await engineAt().getImage("debian:trixie-slim").get()));
     process.env.DOCKER_HOST = hosts.docker(1);
     cluster.before = hosts.from(1);
     await cluster.start();

@@ -7,17 +7,18 @@ export async function hostContestants(resources: AsyncDisposableStack, nodes: nu
   // With two nodes, the new primary has no standby, so commits must not wait for one.
   const synchronous = { dataDurability: nodes === 2 ? "preferred" : "required" };
   const cluster = resources.use(await ClusterOnHosts.start(3, nodes, { synchronous }));
-  return [
-    async () => {
-      const primary = await cluster.awaitReplication();
-      await using clients = await cluster.clientsOutside({ clients: 8, rate: 500 });
-      await delay(2000);
-      cluster.hosts.kill(primary);
-      await delay(8000);
-      const { ok, longestGap } = await clients.account();
-      if (!ok) throw new Error("a row is lost");
-      await cluster.hosts.boot(primary);
-      return { ours: longestGap.milliseconds / 1000 };
-    },
-  ];
+  return [async () => ({ ours: await measureHostLoss(cluster) })];
+}
+
+export async function measureHostLoss(cluster: ClusterOnHosts): Promise<number> {
+  const primary = await cluster.awaitReplication();
+  await using clients = await cluster.clientsOutside({ clients: 8, rate: 500 });
+  await delay(2000);
+  cluster.hosts.kill(primary);
+  await delay(8000);
+  const { ok, longestGap } = await clients.account();
+  if (!ok) throw new Error("a row is lost");
+  await cluster.hosts.boot(primary);
+  await cluster.awaitReplication();
+  return longestGap.milliseconds / 1000;
 }

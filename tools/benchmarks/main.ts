@@ -17,6 +17,7 @@ import { HandMadeCluster, type ReferenceCluster } from "./byHand.ts";
 import { hostContestants } from "./hosts.ts";
 import { importContestants } from "./import.ts";
 import { poolContestants } from "./pool.ts";
+import { releaseBenchmark, releaseHostBenchmark } from "./release.ts";
 import { type Benchmark, measureSeconds, type Run } from "./run.ts";
 import { siteContestants } from "./sites.ts";
 import { statusBenchmark } from "./status.ts";
@@ -111,6 +112,8 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
     },
   },
   status: statusBenchmark,
+  release: releaseBenchmark,
+  "release-host": releaseHostBenchmark,
   backup: {
     title: "a full backup of 2 GB, taken from a standby",
     unit: "s",

@@ -20,3 +20,6 @@ export async function measureSeconds(work: () => Promise<unknown>): Promise<numb
   await work();
   return (performance.now() - start) / 1000;
 }
+
+/** The baseline of the benchmarks that look for regressions. */
+export const lastRelease = "e3b3fbd4";

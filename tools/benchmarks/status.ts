@@ -2,9 +2,7 @@ import { stackConfigPath } from "../../src/model/clusterSpec.ts";
 import { shellQuote } from "../../src/util/commandLine.ts";
 import { projectDir } from "../../src/util/project.ts";
 import { startCluster } from "../../tests/support/cluster.ts";
-import { type Benchmark, measureSeconds } from "./run.ts";
-
-const release = "e3b3fbd4";
+import { type Benchmark, measureSeconds, lastRelease as release } from "./run.ts";
 
 export const statusBenchmark: Benchmark = {
   title: "`status` of three healthy nodes",
