@@ -27,7 +27,7 @@ def start() -> Any:
     quiet = {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}
     etcd = subprocess.Popen(["etcd", "--data-dir", f"{folder}/etcd"], **quiet)
     atexit.register(etcd.kill)
-    check_patches.await_etcd(etcd)
+    check_patches.await_etcd()
 
     def start_patronis_own(thread: Any) -> None:
         """The threads of the patches would call the stubs of the tests."""

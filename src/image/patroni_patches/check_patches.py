@@ -15,8 +15,6 @@ import re
 import subprocess
 import sys
 import tempfile
-import time
-import urllib.request
 
 import yaml
 from assumptions import ASSUMPTIONS
@@ -45,7 +43,7 @@ def configure(folder: str) -> str:
     settings = {
         "name": "check",
         "scope": "check",
-        "etcd3": {"host": ETCD},
+        "etcd3": {"hosts": [ETCD]},
         "restapi": {"listen": "127.0.0.1:8008", "connect_address": "127.0.0.1:8008"},
         "succession": {"silence": 2},
         "postgresql": {**server, "authentication": roles},
@@ -54,14 +52,8 @@ def configure(folder: str) -> str:
     return f"{folder}/patroni.yml"
 
 
-def await_etcd(etcd: subprocess.Popen[bytes]) -> None:
-    while etcd.poll() is None:
-        try:
-            urllib.request.urlopen(f"http://{ETCD}/health", timeout=1).close()
-            return
-        except OSError:
-            time.sleep(0.05)
-    sys.exit(f"etcd exited with code {etcd.returncode}")
+def await_etcd() -> None:
+    subprocess.run(["etcdctl", "get", "anything", f"--command-timeout={TIMEOUT}s"], check=True)
 
 
 def start_patroni(path: str, run: Callable[[Any], None]) -> None:
@@ -85,7 +77,7 @@ def main() -> int:
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as folder:
         etcd = subprocess.Popen(["etcd", "--data-dir", f"{folder}/etcd", "--log-level", "error"])
         try:
-            await_etcd(etcd)
+            await_etcd()
             check_assumptions()
             start_patroni(configure(folder), check_sync_condition)
         except (IncompatiblePatroni, AttributeError, ImportError, TypeError) as error:

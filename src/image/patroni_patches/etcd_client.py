@@ -6,13 +6,13 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from leader_keys import LeaderKeys, hosts_in
+from leader_keys import LeaderKeys
 from urllib3 import Timeout
 
 
 def await_etcd(config: Any) -> None:
     """Waits up to 10 s for an etcd that starts together with this node. Patroni would retry only every 5 s."""
-    keys, deadline = LeaderKeys(lambda: hosts_in(config), "leader", "sync"), time.monotonic() + 10
+    keys, deadline = LeaderKeys(lambda: config["hosts"], "leader", "sync"), time.monotonic() + 10
     while time.monotonic() < deadline:
         with contextlib.suppress(OSError):  # Patroni logs the error if it persists
             keys.read()

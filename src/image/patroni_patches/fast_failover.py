@@ -17,7 +17,7 @@ from urllib.parse import urlparse
 
 import fast_failover_rule as rule
 from etcd_gateway import encode
-from leader_keys import Keys, LeaderKeys, hosts_in, write_sync
+from leader_keys import Keys, LeaderKeys, write_sync
 from patching import IncompatiblePatroni, add_endpoint, expect, wrap
 from patroni.api import RestApiHandler
 from patroni.dcs import Leader
@@ -83,7 +83,7 @@ class FastFailover:
     def __init__(self, patroni: Any) -> None:
         self.patroni, self.ha, self.dcs = patroni, patroni.ha, patroni.dcs
         self.name = patroni.postgresql.name
-        self.keys = LeaderKeys(lambda: hosts_in(patroni.config["etcd3"]), self.dcs.leader_path, self.dcs.sync_path)
+        self.keys = LeaderKeys(lambda: patroni.config["etcd3"]["hosts"], self.dcs.leader_path, self.dcs.sync_path)
         self.upstream = Upstream()
         self.heartbeat = Heartbeat(patroni.config["succession"]["silence"])
         self.left = ""  # the name of the primary that is being replaced

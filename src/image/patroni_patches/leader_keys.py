@@ -5,7 +5,7 @@ Patroni's own client waits seconds for one etcd member, and may return stale dat
 
 import json
 import threading
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from http.client import HTTPException, HTTPSConnection
 from typing import Any, NamedTuple
 
@@ -44,12 +44,6 @@ def read_sync(value: dict[str, Any]) -> Sync:
     standbys = frozenset(filter(None, (value.get("sync_standby") or "").split(",")))
     left = frozenset(value.get("left", []))
     return Sync(value["leader"], standbys, int(value.get("quorum") or 0), left, value.get("term", 0))
-
-
-def hosts_in(etcd: Mapping[str, Any]) -> list[str]:
-    """The etcd members in the `etcd3` section of Patroni's configuration."""
-    hosts = etcd.get("hosts") or etcd["host"]
-    return [each.strip() for each in (hosts.split(",") if isinstance(hosts, str) else hosts)]
 
 
 def post(connection: HTTPSConnection, path: str, body: str) -> dict[str, Any]:

@@ -4,13 +4,11 @@ A plain assignment to a name that Patroni no longer has would silently do nothin
 it is called. Here both raise IncompatiblePatroni, which fails the image build (see `check_patches`).
 """
 
-import dis
 import inspect
 import json
 import sys
 import time
 from collections.abc import Callable
-from types import CodeType
 from typing import Any, NamedTuple
 
 
@@ -68,39 +66,22 @@ class PatchedTime:
 
 
 def replace_sleep(module: Any, function: str, sleep: Callable[[float], None]) -> None:
-    """Replaces the `time.sleep` call of one function, given by its `__qualname__`. Functions that it calls or contains are not affected.
-    Raises IncompatiblePatroni unless the function exists and has exactly one such call."""
-    codes = [each for each in nested_code(module.__loader__.get_code(module.__name__)) if each.co_qualname == function]
-    calls = sum(each.argval == "sleep" for code in codes for each in dis.get_instructions(code))
-    if calls != 1:
-        raise IncompatiblePatroni(f"{describe(module)}.{function} has {calls} calls of time.sleep instead of one")
+    """Replaces the `time.sleep` call of one function, given by its `__qualname__`. Functions that it calls or contains are not affected."""
     if not isinstance(module.time, PatchedTime):
         module.time = PatchedTime(module.time)
     module.time.sleeps[function] = sleep
     applied.append(Site(f"sleep in {function.replace('.<locals>', '')}", module.time.sleeps, function, time.sleep))
 
 
-def nested_code(code: CodeType) -> list[CodeType]:
-    return [code, *(inner for each in code.co_consts if isinstance(each, CodeType) for inner in nested_code(each))]
-
-
-def add_endpoint(api: Any, name: str, get_body: Callable[[], Any], method: str = "GET") -> None:
-    """Adds the JSON endpoint `/name` to the REST API. Patroni finds handlers by their method name."""
+def add_endpoint(api: Any, name: str, handle: Callable[..., Any], method: str = "GET") -> None:
+    """Adds the JSON endpoint `/name` to the REST API. If `handle` has a parameter, it gets the request's body."""
+    takes_body = bool(inspect.signature(handle).parameters)
 
     def respond(handler: Any) -> None:
-        handler.write_response(200, json.dumps(get_body()), content_type="application/json")
+        arguments = [json.loads(handler.rfile.read(int(handler.headers["Content-Length"])))] if takes_body else []
+        handler.write_response(200, json.dumps(handle(*arguments)), content_type="application/json")
 
-    setattr(api, f"do_{method}_{name}", respond)
-
-
-def add_json_endpoint(api: Any, name: str, handle: Callable[[Any], Any]) -> None:
-    """Adds `POST /name`, whose request has a JSON body too."""
-
-    def respond(handler: Any) -> None:
-        body = json.loads(handler.rfile.read(int(handler.headers["Content-Length"])))
-        handler.write_response(200, json.dumps(handle(body)), content_type="application/json")
-
-    setattr(api, f"do_POST_{name}", respond)
+    setattr(api, f"do_{method}_{name}", respond)  # Patroni finds handlers by their name
 
 
 def expect(owner: Any, *names: str) -> None:

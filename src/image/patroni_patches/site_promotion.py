@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from local_server import signal_archiver, wait_for_exit
-from patching import add_endpoint, add_json_endpoint, expect, wrap
+from patching import add_endpoint, expect, wrap
 from patroni import psycopg
 from patroni.api import RestApiHandler
 from patroni.exceptions import PatroniException
@@ -41,9 +41,9 @@ class SitePromotion:
         wrap(self.ha, "_run_cycle", self.run_cycle)
         wrap(self.ha, "enforce_primary_role", self.promote_if_allowed)
         add_endpoint(RestApiHandler, "site", self.status)
-        add_json_endpoint(RestApiHandler, "site", lambda body: self.link.reply_to(parse_report(body))._asdict())
-        add_json_endpoint(RestApiHandler, "handover", self.start_handover)
-        add_json_endpoint(RestApiHandler, "takeover", self.take_over)
+        add_endpoint(RestApiHandler, "site", lambda body: self.link.reply_to(parse_report(body))._asdict(), "POST")
+        add_endpoint(RestApiHandler, "handover", self.start_handover, "POST")
+        add_endpoint(RestApiHandler, "takeover", self.take_over, "POST")
         threading.Thread(target=self.link.run, daemon=True).start()
 
     def status(self) -> dict[str, Any]:

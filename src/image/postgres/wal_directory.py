@@ -4,7 +4,7 @@ import contextlib
 import os
 import shutil
 
-from files import read_text
+from files import read_text, sync_path
 from wal import History
 
 WAL = "/var/lib/postgresql/data/pg_wal"
@@ -53,8 +53,7 @@ def copy_file(folder: str, source: str, name: str) -> None:
     temporary = f"{folder}/xlogtemp.copy"  # PostgreSQL removes xlogtemp.* after a crash
     try:
         shutil.copy(f"{folder}/{source}", temporary)
-        with open(temporary, "rb") as file:
-            os.fsync(file.fileno())
+        sync_path(temporary)
         os.replace(temporary, f"{folder}/{name}")
     except OSError as error:
         print(f"cannot copy the WAL file {source} to {name}: {error}", flush=True)

@@ -39,9 +39,13 @@ const moves = [
     "s/_postgresql_conf_mtime/_conf_mtime/",
     "ConfigHandler has no attribute _postgresql_conf_mtime",
   ],
-  ["ha.py", "s/time.sleep(2)  # Give.*/time.sleep(1); &/", "patroni.ha.Ha.demote has 2 calls of time.sleep"],
+  ["ha.py", "s/time.sleep(2)  # Give.*/pass/", "the patch of sleep in Ha.demote assumes"],
   ["ha.py", "s/if self.is_healthiest_node()/if True/", "the patch of Ha.is_healthiest_node assumes"],
-  ["version.py", 's/^__version__ = .*/__version__ = "4.0.8"/', "Patroni 4.0.8 is installed, but the patches need 4.0.7"],
+  [
+    "version.py",
+    's/^__version__ = .*/__version__ = "4.0.8"/',
+    "Patroni 4.0.8 is installed, but the patches need 4.0.7",
+  ],
 ] as const;
 
 /** Patroni's own client, and a real etcd. A stopping etcd fails renewals only for a moment, so an invalid request provokes the failure. */
@@ -51,7 +55,7 @@ sys.path.insert(0, "${programs}")
 import check_patches, patches
 from patroni.dcs import get_dcs
 etcd = subprocess.Popen(["etcd", "--data-dir", "/tmp/etcd", "--log-level", "error"])
-check_patches.await_etcd(etcd)
+check_patches.await_etcd()
 patches.apply(lambda *_: None)
 dcs = get_dcs({"name": "a", "scope": "a", "ttl": 20, "loop_wait": 1, "retry_timeout": 8, "etcd3": {"host": check_patches.ETCD}})
 dcs.attempt_to_acquire_leader()

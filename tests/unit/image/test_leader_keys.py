@@ -5,7 +5,7 @@ import unittest
 from unittest import mock
 
 import leader_keys
-from leader_keys import LeaderKeys, hosts_in
+from leader_keys import LeaderKeys
 
 
 class Members(unittest.TestCase):
@@ -73,8 +73,3 @@ class Members(unittest.TestCase):
         with self.assertRaisesRegex(OSError, "^a: timed out$"):
             self.request()
         self.assertEqual(self.asked, ["a", "b", "a"])
-
-    def test_where_they_are(self) -> None:
-        self.assertEqual(hosts_in({"host": "arbiter:2379"}), ["arbiter:2379"])
-        self.assertEqual(hosts_in({"hosts": ["a:1", "b:2"]}), ["a:1", "b:2"])
-        self.assertEqual(hosts_in({"hosts": "a:1, b:2"}), ["a:1", "b:2"])
