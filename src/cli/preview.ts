@@ -92,11 +92,10 @@ async function previewChanges({ stack, format, diff, rest }: PreviewOptions): Pr
   const steps = await readPreviewSteps(prepared, stack, options, { [preflightDrift]: checked.driftSummary });
   const edited = steps.filter(({ op }) => !["same", "read", "refresh"].includes(op));
   const isNew = applied === undefined && edited.length === steps.length;
-  const names = spec.nodes.map(({ name }) => name);
   const ofEdit = checked.changes ?? compareDeclarations(undefined, isNew ? declared : undefined);
   const allEdits = withForeign(ofEdit, plan, await findForeignContainers(plan, state));
   const changes = withAddedChanges(
-    withReplacedContainers(allEdits, names, applied ? replacedContainers(steps) : {}),
+    withReplacedContainers(allEdits, plan, applied ? replacedContainers(steps) : {}),
     checked.losses,
   );
   const drift = describeDrift(checked);
@@ -119,7 +118,7 @@ async function previewChanges({ stack, format, diff, rest }: PreviewOptions): Pr
       (each) => each.lines.length > 0,
     ),
     ...(note && { note }),
-    refusal: checked.objection?.text ?? explainUnexpectedReplacements(plan, allEdits, steps, resources, rest),
+    refusal: checked.objection?.text ?? explainUnexpectedReplacements(plan, allEdits, steps, resources),
   };
   return print([review], format);
 }

@@ -74,12 +74,12 @@ function warnOfOutdatedData(plan: ClusterPlan, nodes: readonly WalPosition[], st
   process.stderr.write(`The other site may have newer data: ${command}\n`);
 }
 
-/** Explains why there is no failover while a node holds the leader lock, which does not imply that it accepts writes. */
+/** Explains why there is no failover while a node holds the leader key, which does not imply that it accepts writes. */
 async function describeLeader(patroni: Patroni, leader: string, stack: string): Promise<string> {
   await using connections = new Connections();
   const server = await connections.useIfUp(patroni.container(leader), (client) => readServerState(client, "postgres"));
   const details = `Details: ${commandLine("status")} --stack ${stack}`;
-  if (server === undefined) return `${leader} holds the leader lock, but PostgreSQL does not answer there. ${details}`;
+  if (server === undefined) return `${leader} holds the leader key, but PostgreSQL does not answer there. ${details}`;
   if (server.standby) return `${leader} ${describePendingPromotion(server)}. ${details}`;
   return `${leader} is the primary, so no failover is needed. For a planned change: ${commandLine("switchover")} --stack ${stack}`;
 }

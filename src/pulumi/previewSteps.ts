@@ -65,5 +65,6 @@ export function replacedContainers(steps: readonly PreviewStep[]): Readonly<Reco
   const replaced = steps.filter(
     ({ op, urn }) => op === "replace" && urn.includes("docker:index/container:Container::"),
   );
-  return Object.fromEntries(replaced.map((step) => [resourceNameOf(step.urn), changedPropertiesOf(step)]));
+  const reasons = (step: PreviewStep) => (step.detailedDiff ? changedPropertiesOf(step) : ["marked for replacement"]);
+  return Object.fromEntries(replaced.map((step) => [resourceNameOf(step.urn), reasons(step)]));
 }

@@ -3,7 +3,7 @@ import { type Deployment, editGuard, type Guards, pass, refuse, refuseIf } from 
 import { findRenameConflict } from "../cluster/nodes/databaseRename.ts";
 import { findMemoryShortage } from "../cluster/nodes/memory.ts";
 import { checkUnvalidatedSettings } from "../cluster/nodes/pendingRestart.ts";
-import { findStalledUpdate } from "../cluster/nodes/unfinishedUpdate.ts";
+import { refuseStalledUpdate } from "../cluster/nodes/unfinishedUpdate.ts";
 import { findDataLoss, findDiskShortage } from "../cluster/nodes/volumes.ts";
 import { findUnreachableHosts } from "../docker/clusterContainers.ts";
 import type { Declared } from "../model/change.ts";
@@ -11,6 +11,7 @@ import type { ClusterPlan } from "../model/clusterPlan.ts";
 import { otherVersionOf, versionOf } from "../model/postgres/versions.ts";
 import { renderChanges } from "../plan/changes/review.ts";
 import { commandLine } from "../util/commandLine.ts";
+import { userMessage } from "../util/userError.ts";
 import { checkPasswordRotation } from "./passwordRotation.ts";
 
 /** Returns a refusal if a cluster that had data has lost its volumes: an empty database in its place would look like success. */
@@ -40,7 +41,7 @@ export const clusterGuards: Guards = {
     ),
     editGuard("whether the nodes would start again with their settings", checkUnvalidatedSettings),
     editGuard("whether the last rolling update has stalled", async ({ plan, image }) =>
-      refuseIf(await findStalledUpdate(plan, image)),
+      refuseIf(await refuseStalledUpdate(plan, image).catch(userMessage)),
     ),
     editGuard("whether the database was renamed", async ({ applied, plan, changes, connections }) => {
       if (!changes.list.some(({ cost }) => cost === "rename")) return pass();

@@ -59,19 +59,13 @@ export async function restartContainers(
   return true;
 }
 
-/** For a preview: returns the error about ports or addresses that `restartContainers` would throw, if any. */
-export async function findPortConflict(plan: ClusterPlan): Promise<string | undefined> {
+/** For a preview: throws the error about ports or addresses that `restartContainers` would throw. */
+export async function refusePortConflicts(plan: ClusterPlan): Promise<undefined> {
   const unreachableHosts = await findUnreachableHosts(plan);
-  try {
-    for (const host of plan.hosts.filter(({ name }) => !unreachableHosts.has(name))) {
-      const planned = plan.containers.filter((each) => each.host === host.name);
-      const inspected = await Promise.all(planned.map(({ name }) => containerOf(plan, name).inspect()));
-      await refuseUnavailablePorts(plan, host, inspected.flatMap(boundPorts));
-    }
-    return undefined;
-  } catch (error) {
-    if (error instanceof UserError) return error.message;
-    throw error;
+  for (const host of plan.hosts.filter(({ name }) => !unreachableHosts.has(name))) {
+    const planned = plan.containers.filter((each) => each.host === host.name);
+    const inspected = await Promise.all(planned.map(({ name }) => containerOf(plan, name).inspect()));
+    await refuseUnavailablePorts(plan, host, inspected.flatMap(boundPorts));
   }
 }
 

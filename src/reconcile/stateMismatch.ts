@@ -57,14 +57,10 @@ export async function findForeignContainers(plan: ClusterPlan, state: StackState
   return plan.containers.filter(({ container }) => knowsSome && unknownContainers.includes(container));
 }
 
-/** Adds the impact of replacing foreign containers. The text stands where the review names a changed property: "another …". */
+/** Adds the impact of replacing foreign containers. */
 export function withForeign(changes: Changes, plan: ClusterPlan, foreign: readonly ContainerPlan[]): Changes {
-  const nodes = plan.nodes.map(({ name }) => name);
-  return withReplacedContainers(
-    changes,
-    nodes,
-    Object.fromEntries(foreign.map(({ name }) => [name, ["tool than Pulumi"]])),
-  );
+  const reasons = foreign.map(({ name }) => [name, ["recreated by another tool than Pulumi"]]);
+  return withReplacedContainers(changes, plan, Object.fromEntries(reasons));
 }
 
 /** The running cluster, according to its own record. */

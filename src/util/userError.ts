@@ -3,6 +3,12 @@ export class UserError extends Error {
   override name = "UserError";
 }
 
+/** For `catch`: returns the message of a UserError, and throws any other error again. */
+export function userMessage(error: unknown): string {
+  if (error instanceof UserError) return error.message;
+  throw error;
+}
+
 /** A command refuses to begin. A caller that has made changes of its own reports `reason` instead of the message. */
 export class Refusal extends UserError {
   readonly reason: string;

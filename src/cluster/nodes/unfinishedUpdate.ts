@@ -8,23 +8,17 @@ import { UserError } from "../../util/userError.ts";
 const stallMs = 60_000;
 
 /**
- * Why a rolling update must not continue: a node that already has `image` is not streaming, and the next one may fail
- * in the same way. Undefined if all updated nodes are streaming, or no node is left to update.
+ * Throws a UserError if a rolling update must not continue: a node that already has `image` is not streaming,
+ * and the next one may fail in the same way.
  */
-export async function findStalledUpdate(plan: ClusterPlan, image: string): Promise<string | undefined> {
+export async function refuseStalledUpdate(plan: ClusterPlan, image: string): Promise<undefined> {
   for (const scope of plan.scopes) {
     const patroni = new Patroni(plan, scope);
     const isUpdated = await Promise.all(scope.nodes.map((node) => runsImage(patroni.container(node), image)));
     const nodes = scope.nodes.filter((_, index) => isUpdated[index]);
     if (nodes.length === 0 || !isUpdated.includes(false) || !(await patroni.leader())) continue;
-    try {
-      await patroni.awaitStreaming({ timeout: stallMs, nodes, explain: (late) => explainStall(plan, patroni, late) });
-    } catch (error) {
-      if (error instanceof UserError) return error.message;
-      throw error;
-    }
+    await patroni.awaitStreaming({ timeout: stallMs, nodes, explain: (late) => explainStall(plan, patroni, late) });
   }
-  return undefined;
 }
 
 /** Undefined if the container is not running. */

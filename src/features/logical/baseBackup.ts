@@ -11,7 +11,7 @@ import { Patroni } from "../../postgres/patroni.ts";
 import { inTransaction } from "../../replication/lockWaits.ts";
 import { hasValidSlot, recreateSlot } from "../../replication/subscription.ts";
 import { until } from "../../util/until.ts";
-import { UserError } from "../../util/userError.ts";
+import { UserError, userMessage } from "../../util/userError.ts";
 import { publisherConninfo, type Subscriber, subscriptionName } from "./subscriber.ts";
 import { createSubscription } from "./subscriptions.ts";
 import { readPublishedTables, recordCopies } from "./tableSync.ts";
@@ -88,12 +88,8 @@ async function isWorthwhile(subscriber: Subscriber): Promise<boolean> {
 /** Stages a base backup next to the subscriber's data directory. Returns the error message if that fails. */
 async function stageBaseBackup({ plan, node, local, publisher }: Subscriber, job: Container) {
   const source = `${publisherConninfo(plan, "replicator", serviceAddress(plan.hosts, containerPlanOf(plan, publisher.node), "postgres"))} application_name=${node}`;
-  try {
-    await job.runStreaming(["seed", source, plan.database], (line) => local.say(`${node}: ${line}`));
-  } catch (error) {
-    if (error instanceof UserError) return error.message;
-    throw error;
-  }
+  const seeding = job.runStreaming(["seed", source, plan.database], (line) => local.say(`${node}: ${line}`));
+  return seeding.then(() => undefined, userMessage);
 }
 
 /** Deletes the backups of the still empty subscriber. No new backup starts until the result is disposed of. */

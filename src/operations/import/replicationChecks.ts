@@ -2,7 +2,7 @@ import pg from "pg";
 import { fromUserTables, replicaTriggers } from "../../replication/catalogQueries.ts";
 import type { ClientTools } from "../../replication/clientTools.ts";
 import { pluralize } from "../../util/units.ts";
-import { UserError } from "../../util/userError.ts";
+import { UserError, userMessage } from "../../util/userError.ts";
 
 /** A table without a usable replica identity: once published, the source would reject its updates, or the target could not apply them. */
 export interface UnidentifiedTable {
@@ -170,10 +170,7 @@ async function probeReplication(tools: ClientTools): Promise<string | undefined>
   using session = await tools.session("source", " replication=database");
   return await session.queryValue("select 1;").then(
     () => undefined,
-    (error) => {
-      if (error instanceof UserError) return error.message.replace(/^.*?(FATAL|ERROR): +/, "");
-      throw error;
-    },
+    (error) => userMessage(error).replace(/^.*?(FATAL|ERROR): +/, ""),
   );
 }
 

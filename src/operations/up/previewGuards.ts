@@ -12,8 +12,8 @@ import { isMultiHost } from "../../model/addresses.ts";
 import type { Declared } from "../../model/change.ts";
 import type { ClusterPlan } from "../../model/clusterPlan.ts";
 import { changesHostsKey } from "../../pulumi/state.ts";
-import { findPortConflict } from "../../reconcile/restartContainers.ts";
-import { UserError } from "../../util/userError.ts";
+import { refusePortConflicts } from "../../reconcile/restartContainers.ts";
+import { userMessage } from "../../util/userError.ts";
 
 /** A preview anticipates these refusals. `up` meets them when it starts containers and writes their files. */
 export const previewGuards: Guards = {
@@ -25,7 +25,7 @@ export const previewGuards: Guards = {
       for (const { name } of nodes) {
         const container = containerOf(context.applied.plan, name);
         const image = (await container.inspect())?.Image;
-        if (image) return refuseIf(await validateEdit(context.applied, context, container, image));
+        if (image) return refuseIf(await validateEdit(context.applied, context, container, image).catch(userMessage));
       }
       return pass(["No node has a container, so only `up` can validate the parameters and folders."]);
     }),
@@ -36,34 +36,28 @@ export const previewGuards: Guards = {
         const { resources } = await state;
         // The old containers hold the ports under other names, until `up` removes them.
         if (isFormat0(resources) || changesHostsKey(resources, plan, pulumi?.prefix)) return pass();
-        return refuseIf(await findPortConflict(plan));
+        return refuseIf(await refusePortConflicts(plan).catch(userMessage));
       },
     },
   ],
 };
 
-/** Returns PostgreSQL's error for invalid edited parameters, or why a newly declared folder is not writable. */
+/** Throws a UserError for invalid edited parameters, or a newly declared folder that is not writable. */
 async function validateEdit(
   applied: Declared,
   { spec, plan }: Declared,
   container: Container,
   image: string,
-): Promise<string | undefined> {
+): Promise<undefined> {
   const { stack, nodes } = spec;
   const [oldSettings, newSettings] = [applied.plan, plan].map(({ scopes }) => parse(scopes[0]!.settings));
   const foldersOf = ({ containers }: ClusterPlan) => containers.flatMap(({ folder = [] }) => folder);
   const known = new Set(foldersOf(applied.plan).map(({ host }) => host));
   // On another host, `up` checks the folder.
   const folders = isMultiHost(plan) ? [] : foldersOf(plan).filter(({ host }) => !known.has(host) && existsSync(host));
-  try {
-    if (!isDeepStrictEqual(oldSettings, newSettings)) {
-      const parameters = withoutNewLibraries(newSettings.postgresql.parameters, applied.spec);
-      await validateSettings(parameters, { stack, image, resources: nodes[0]!.resources, engine: container.engine });
-    }
-    for (const folder of folders) await prepareBindMount(folder, stack, image, true);
-    return undefined;
-  } catch (error) {
-    if (error instanceof UserError) return error.message;
-    throw error;
+  if (!isDeepStrictEqual(oldSettings, newSettings)) {
+    const parameters = withoutNewLibraries(newSettings.postgresql.parameters, applied.spec);
+    await validateSettings(parameters, { stack, image, resources: nodes[0]!.resources, engine: container.engine });
   }
+  for (const folder of folders) await prepareBindMount(folder, stack, image, true);
 }

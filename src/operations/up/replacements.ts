@@ -19,33 +19,29 @@ export function selectionArgs(args: readonly string[]): readonly string[] {
  * provider then sees a difference that may return after every run. `recorded`: Pulumi's state before the refresh.
  */
 export function explainUnexpectedReplacements(
-  { stack, nodes }: ClusterPlan,
+  plan: ClusterPlan,
   changes: Changes,
   steps: readonly PreviewStep[],
   recorded: readonly RecordedResource[],
-  args: readonly string[],
 ): string | undefined {
-  const nodeNames = nodes.map(({ name }) => name);
   const unexpected = steps.filter((step) => {
-    const { list } = withReplacedContainers(changes, nodeNames, replacedContainers([step]));
-    const isRequested = new RegExp(`replace[ =]\\S*::${resourceNameOf(step.urn)}( |$)`).test(args.join(" "));
-    return list.length > changes.list.length && !isRequested && !hasReason(step, recorded);
+    const { list } = withReplacedContainers(changes, plan, replacedContainers([step]));
+    return list.length > changes.list.length && !hasReason(step, recorded);
   });
   if (unexpected.length === 0) return undefined;
   const listed = unexpected.map((step) => `${resourceNameOf(step.urn)} (${changedPropertiesOf(step).join(", ")})`);
   const options = unexpected.map(({ urn }) => `--replace '**::${resourceNameOf(urn)}'`).join(" ");
   return `Pulumi would replace ${listed.join(", ")}, although no edit requires that.
 Docker reports other values than were declared, as after a \`docker update\`. \`preview --diff\` shows them.
-To accept the replacement, which may interrupt clients: ${commandLine("up")} --stack ${stack} ${options}`;
+To accept the replacement, which may interrupt clients: ${commandLine("up")} --stack ${plan.stack} ${options}`;
 }
 
-/** Whether the program declares the container differently than before, or the container needs the repair. */
+/** Whether the container is broken, is declared differently, or has no diff at all, as with `--replace`. */
 function hasReason(step: PreviewStep, recorded: readonly RecordedResource[]): boolean {
   const before: Readonly<Record<string, unknown>> = recorded.find(({ urn }) => urn === step.urn)?.inputs ?? {};
   const { mustRun, name, ports, networkDatas } = step.oldState?.outputs ?? {};
   // A container that keeps exiting has no published ports.
   const isBroken = !mustRun || !networkDatas || name !== before.name || (before.ports !== undefined && !ports?.length);
-  return (
-    isBroken || changedPropertiesOf(step).some((key) => !isDeepStrictEqual(before[key], step.newState?.inputs?.[key]))
-  );
+  const isEdited = (key: string) => !isDeepStrictEqual(before[key], step.newState?.inputs?.[key]);
+  return isBroken || !step.detailedDiff || changedPropertiesOf(step).some(isEdited);
 }

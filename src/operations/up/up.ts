@@ -222,10 +222,9 @@ async function reviewEdit(run: Run, steps: Promise<readonly PreviewStep[]>): Pro
   const { objection, warnings } = result;
   if (objection) throw errorFor(objection);
   const ofEdit = result.changes ?? compareDeclarations(undefined, undefined);
-  const text = explainUnexpectedReplacements(plan, ofEdit, await steps, resources, run.extraArgs);
+  const text = explainUnexpectedReplacements(plan, ofEdit, await steps, resources);
   if (text) throw errorFor({ text });
-  const nodes = plan.nodes.map(({ name }) => name);
-  const changes = withReplacedContainers(ofEdit, nodes, await replaced);
+  const changes = withReplacedContainers(ofEdit, plan, await replaced);
   process.stderr.write(renderChanges(changes));
   const risks = result.changes ? await findRisks(readLastApplied(resources)?.plan ?? plan, changes) : [];
   for (const line of [...warnings, ...risks]) say(line);

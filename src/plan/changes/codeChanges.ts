@@ -45,7 +45,7 @@ function replacementChanges(
 ): Change[] {
   const replacementOf = (name: string, cost: Cost) => {
     const keys = changedArgs[name] ?? [];
-    return keys.length === 0 ? [] : change(cost, [`replaced for a change of ${keys.join(", ")}`], [name]);
+    return keys.length === 0 ? [] : change(cost, [`container changed: ${keys.join(", ")}`], [name]);
   };
   const others = Object.keys(changedArgs).filter((name) => !nodes.includes(name));
   return [
@@ -60,9 +60,10 @@ function replacementChanges(
  */
 export function withReplacedContainers(
   changes: Changes,
-  nodes: readonly string[],
+  plan: Declared["plan"],
   changedArgs: Readonly<Record<string, readonly string[]>>,
 ): Changes {
+  const nodes = plan.nodes.map(({ name }) => name);
   const isReported = (name: string) => {
     const endpointRole = nodes.includes(name) ? undefined : endpointRoles.find((each) => name.startsWith(each));
     const coveringCosts: readonly Cost[] = endpointRole ? [endpointRole] : ["replace", "clone", "remove"];

@@ -31,7 +31,7 @@ function cut(): void {
 async function expectRecovery(): Promise<void> {
   await host.hosts.boot(1);
   await host.awaitReplication();
-  const count = async () => (await cluster.try("psql", "-Atc", "select count(*) from rows")).stdout.trim();
+  const count = async () => (await cluster.try("psql", "--", "-Atc", "select count(*) from rows")).stdout.trim();
   await onPrimary("grant select on rows to public");
   await expect.poll(count, { timeout: 60_000 }).toBe(`${acknowledged}`);
 }
@@ -49,6 +49,15 @@ test("a power cut right after the first `up` loses a file that was not synced, a
   cut();
   await expectRecovery();
   expect(await cluster.shell("pg-1", `cd ${paths.dataVolume}; touch b; cat a b`)).toBe("kept\n");
+});
+
+test("the files that Patroni and PostgreSQL rewrite without a sync may be empty afterwards", async () => {
+  await write();
+  const files = "postgresql.conf pg_hba.conf pg_ident.conf postmaster.opts postmaster.pid *.backup";
+  for (const node of ["pg-1", "pg-2"])
+    await cluster.shell(node, `cd ${paths.data}; truncate -cs 0 ${files}; sync -f .`);
+  cut();
+  await expectRecovery();
 });
 
 /** Cuts the power as soon as a file in the config volume has changed. */

@@ -37,20 +37,23 @@ test("a replaced container is reported exactly once, even if no edit explains it
   const before = declared({});
   const names = ["pg-1", "pg-2", "pg-3"];
   const all = { arbiter: ["image"], proxy: ["image"], ...Object.fromEntries(names.map((name) => [name, ["image"]])) };
-  expect(withReplacedContainers(compareDeclarations(before, before), names, all).list).toMatchObject([
+  expect(withReplacedContainers(compareDeclarations(before, before), before.plan, all).list).toMatchObject([
     { cost: "proxy", nodes: ["proxy"], byCode: true },
-    { cost: "replace", nodes: [], text: "replaced for a change of image", byCode: true },
+    { cost: "replace", nodes: [], text: "container changed: image", byCode: true },
     { cost: "inPlace", nodes: ["arbiter"] },
   ]);
   const edited = compareDeclarations(before, declared({ port: 6000, resources: { shmSize: "1GB" } }));
   const changedArgs = { proxy: ["ports"], ...Object.fromEntries(names.map((name) => [name, ["shmSize"]])) };
-  expect(withReplacedContainers(edited, names, changedArgs)).toEqual(edited);
+  expect(withReplacedContainers(edited, before.plan, changedArgs)).toEqual(edited);
   // Newer packages replace the nodes, and the proxy that all clients connect to.
   const updated = compareDeclarations(before, declared({ updated: "2026-12-20" }));
   expect(updated.list.map(({ cost }) => cost)).toEqual(["proxy", "replace"]);
-  expect(withReplacedContainers(updated, names, all)).toEqual(updated);
+  expect(withReplacedContainers(updated, before.plan, all)).toEqual(updated);
   const nodesOnly = { ...updated, list: updated.list.filter(({ cost }) => cost === "replace") };
-  expect(withReplacedContainers(nodesOnly, names, all).list).toMatchObject([{ cost: "proxy", nodes: ["proxy"] }, {}]);
+  expect(withReplacedContainers(nodesOnly, before.plan, all).list).toMatchObject([
+    { cost: "proxy", nodes: ["proxy"] },
+    {},
+  ]);
 });
 
 test("a changed subnet causes downtime; without the key, the network keeps its subnet", () => {

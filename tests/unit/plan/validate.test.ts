@@ -277,7 +277,7 @@ test("Pulumi adds no default of its own", () => {
 });
 
 test("every default of PostgreSQL is a valid value", () => {
-  for (const { name, boot, context } of facts.parameters) {
+  for (const { name, boot } of facts.parameters) {
     if (boot === undefined) continue;
     const faults = faultsOf({ mode: "async", parameters: { [name]: boot } });
     expect(faults.filter((fault) => !/ is fixed: | Patroni accepts| dead standby| broken crypt/.test(fault))).toEqual(
