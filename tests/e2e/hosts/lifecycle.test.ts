@@ -121,8 +121,10 @@ describe("several hosts", () => {
     expect(`${stdout}${stderr}`).toContain(`Host ${names[dead - 1]} is unreachable`);
     expect(await cluster.sql(primary, "show work_mem")).toEqual([{ work_mem: "8MB" }]);
     cluster.configure({ parameters: { work_mem: "16MB" } });
-    await expect(cluster.pulumi("up", "--yes", "--refresh=false")).rejects.toThrow("The cluster is not verified");
-    expect(await cluster.sql(primary, "show work_mem")).toEqual([{ work_mem: "16MB" }]);
+    const failure = await cluster.pulumi("up", "--yes", "--refresh=false").then(() => "succeeded", String);
+    // Soft, so that the host is booted again for the next tests.
+    expect.soft(failure, failure).toContain("The cluster is not verified");
+    expect.soft(await cluster.sql(primary, "show work_mem")).toEqual([{ work_mem: "16MB" }]);
     await hosts.boot(dead);
     const faults = async () => (await stateOf()).faults.filter(({ ok }: { ok: boolean }) => !ok);
     const postponed = { check: "files", detail: expect.stringContaining("has an older configuration") };
