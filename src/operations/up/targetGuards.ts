@@ -16,12 +16,16 @@ import { refuseOtherProject } from "../../pulumi/ownership.ts";
 import { describeRenamedCluster, refuseRenamedStack } from "../../pulumi/renamedStack.ts";
 import { refuseOtherEngine } from "../../pulumi/sameEngine.ts";
 import { changesHostsKey } from "../../pulumi/state.ts";
-import { describeUnreachableNewHosts } from "../../pulumi/unreachableHosts.ts";
+import {
+  describeUnreachableNewHosts,
+  excludeHostArgs,
+  findUnreachableProviders,
+} from "../../pulumi/unreachableHosts.ts";
 import { readLastApplied } from "../../reconcile/appliedCluster.ts";
 import { commandToAcceptLoss } from "../../reconcile/losses.ts";
 import { checkLostVolumes } from "../../reconcile/refusals.ts";
 import { checkStaleState, checkUnknownCluster } from "../../reconcile/stateMismatch.ts";
-import { commandLine } from "../../util/commandLine.ts";
+import { commandLine, shellQuote } from "../../util/commandLine.ts";
 import { checkMovedNodes } from "./changeHosts.ts";
 
 const supportedEngines: Guard<TargetContext> = {
@@ -91,8 +95,14 @@ const renamedCluster: Guard<TargetContext> = {
 
 const newHosts: Guard<TargetContext> = {
   subject: "whether the new hosts are reachable",
-  check: async ({ plan, state, pulumi }) =>
-    refuseIf(await describeUnreachableNewHosts(plan, (await state).resources, pulumi?.prefix)),
+  async check({ plan, state, pulumi }) {
+    const { resources } = await state;
+    const refusal = await describeUnreachableNewHosts(plan, resources, pulumi?.prefix);
+    // Except over ssh, Docker's provider fails without its Engine, even if nothing is to change there.
+    const args = pulumi && !refusal ? excludeHostArgs(await findUnreachableProviders(resources)) : [];
+    const advice = `A host is unreachable. To update the others: pulumi up ${args.map(shellQuote).join(" ")}`;
+    return args.length > 0 ? pass([advice]) : refuseIf(refusal);
+  },
 };
 
 export const lostVolumes: Guard<TargetContext> = {

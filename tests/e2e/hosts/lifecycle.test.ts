@@ -121,7 +121,10 @@ describe("several hosts", () => {
     expect(`${stdout}${stderr}`).toContain(`Host ${names[dead - 1]} is unreachable`);
     expect(await cluster.sql(primary, "show work_mem")).toEqual([{ work_mem: "8MB" }]);
     cluster.configure({ parameters: { work_mem: "16MB" } });
-    const failure = await cluster.pulumi("up", "--yes", "--refresh=false").then(() => "succeeded", String);
+    const first = await cluster.pulumi("up", "--yes", "--refresh=false").then(() => "succeeded", String);
+    expect.soft(first).toContain("failed to connect to any docker daemon");
+    const options = /To update the others: pulumi up (.+)/.exec(first)![1]!.replaceAll("'", "").trim().split(" ");
+    const failure = await cluster.pulumi("up", "--yes", "--skip-preview", ...options).then(() => "succeeded", String);
     // Soft, so that the host is booted again for the next tests.
     expect.soft(failure, failure).toContain("The cluster is not verified");
     expect.soft(await cluster.sql(primary, "show work_mem")).toEqual([{ work_mem: "16MB" }]);

@@ -153,10 +153,12 @@ async function removeWhenUnused(what: string, inUse: RegExp, remove: () => Promi
 
 export const docker: ProviderDefinition = {
   resources: [network, volume, remoteImage, container],
-  // Pulumi passes non-string values as JSON. The last two settings are ignored: the Engine is contacted only when
-  // needed, and through the same ssh tunnel as everywhere else.
+  // The last two are ignored. The official plugin also pings the Engine despite that setting, except over ssh.
   config: { host: string(), disableDockerDaemonCheck: string(), sshOpts: string() },
-  configure({ host }) {
-    if (host) useEngine(host as string);
+  async configure({ host }) {
+    if (!host || typeof host !== "string") return;
+    useEngine(host);
+    if (host.startsWith("ssh://")) return;
+    await request("failed to connect to any docker daemon", async () => (await client()).ping());
   },
 };

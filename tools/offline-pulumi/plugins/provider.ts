@@ -70,7 +70,7 @@ export class PartlyCreatedError extends Error {
 export interface ProviderDefinition {
   resources: Resource[];
   config?: Fields;
-  configure?(config: PropertyMap): void;
+  configure?(config: PropertyMap): Promise<void>;
 }
 
 /** Implements the gRPC service `ResourceProvider` for a list of resource types. */
@@ -106,8 +106,8 @@ export class ResourceProvider implements PluginServices {
       },
       diffConfig: (request: messages.DiffRequest) =>
         diffResponse(diffState(configSchema, plain(request.getOlds()), plain(request.getNews())), configSchema),
-      configure: (request: messages.ConfigureRequest) => {
-        configure?.(plain(request.getArgs()));
+      configure: async (request: messages.ConfigureRequest) => {
+        await configure?.(plain(request.getArgs()));
         return new provider.ConfigureResponse().setAcceptsecrets(true).setSupportspreview(true);
       },
       check: (request: messages.CheckRequest) => {
