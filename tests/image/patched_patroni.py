@@ -24,7 +24,7 @@ tested_sites: set[str] = set()
 @functools.cache
 def start() -> Any:
     folder, started, start_thread = tempfile.mkdtemp(), [], threading.Thread.start
-    quiet = {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}
+    quiet: dict[str, Any] = {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}
     etcd = subprocess.Popen(["etcd", "--data-dir", f"{folder}/etcd"], **quiet)
     atexit.register(etcd.kill)
     check_patches.await_etcd()

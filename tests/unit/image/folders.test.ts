@@ -45,8 +45,8 @@ test("imports between folders go only to lower layers, and only the node imports
   expect(imports.filter(({ to }) => dirname(to) === "patroni_patches")).toHaveLength(1);
 });
 
-test("only patroni_patches/ imports the patching helper, and besides it only the node's entry point imports Patroni", () => {
+test("only patroni_patches/ imports the patching helper and Patroni", () => {
   const others = files.filter((file) => dirname(file) !== "patroni_patches");
   expect(others.filter((file) => importsOf(file).includes("patching.py"))).toEqual([]);
-  expect(others.filter((file) => importsOf(file).includes("patroni.py"))).toEqual(["node/node.py"]);
+  expect(others.filter((file) => importsOf(file).includes("patroni.py"))).toEqual([]);
 });

@@ -45,7 +45,7 @@ class Site(NamedTuple):
 
 
 class State(NamedTuple):
-    sites: tuple[Site, Site]
+    sites: tuple[Site, ...]
     # What operators have done: `switchover`, `failover`, or `failover` from a site that was alone, and so not fenced.
     commands: tuple[str, ...] = ()
 
@@ -183,11 +183,11 @@ class Model:
                 for command, after in self.commands(me, other, peer, clock=10 * (1 + len(state.commands))):
                     yield f"{command} on {name}", State((normalize(after), other)[::order], (*state.commands, command))
 
-    def settle(self, sites: tuple[Site, Site]) -> tuple[Site, Site]:
+    def settle(self, sites: tuple[Site, ...]) -> tuple[Site, ...]:
         """Lets the sites take turns without any further fault."""
         for _ in range(16):
             for names in (NAMES, NAMES[::-1]):
-                _, me, other = next(self.protocol(*sites, *names), ("", *sites))
+                _, me, other = next(self.protocol(sites[0], sites[1], *names), ("", *sites))
                 sites = other, me
         return sites
 
@@ -213,7 +213,8 @@ class Model:
         for each in (receive, end_exchange):  # a test may have replaced a rule
             each.cache_clear()
         start = State((Site(), Site(is_standby=True)))
-        ahead, seen = deque([(start, ())]), {start}
+        ahead: deque[tuple[State, tuple[str, ...]]] = deque([(start, ())])
+        seen = {start}
         while ahead:
             state, trace = ahead.popleft()
             if violation := self.violation(state):
