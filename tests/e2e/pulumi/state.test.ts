@@ -16,7 +16,7 @@ import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
 import { projectDir } from "../../../src/util/project.ts";
 import { freePorts, startCluster, type TestCluster } from "../../support/cluster.ts";
 import { environmentOfCopy } from "../../support/environment.ts";
-import { requireRoot } from "../../support/hosts.ts";
+import { Hosts, requireRoot } from "../../support/hosts.ts";
 import { MockEngine } from "../../support/mockEngine.ts";
 
 /** One cluster, used with another Engine, from another checkout, from a container, and with a state that lacks resources. */
@@ -158,10 +158,10 @@ test("after a refresh by Pulumi, commands read its state", async () => {
 
 test("after a Pulumi refresh on another Engine drops all Docker resources, up recreates them with the same passwords", async () => {
   const login = await cluster.connectionString();
-  await using engine = await MockEngine.start({});
+  using other = await Hosts.start(1);
   const script = `eval "$("$0" src/cli/main.ts env --stack "$1")"; DOCKER_HOST="$2" pulumi refresh --yes --stack "$1"`;
   const options = { cwd: cluster.directory, env: environmentOfCopy() };
-  await promisify(execFile)("bash", ["-ec", script, process.execPath, cluster.name, engine.host], options);
+  await promisify(execFile)("bash", ["-ec", script, process.execPath, cluster.name, other.docker(1)], options);
   expect((await cluster.up()).stderr).toMatch(/Removing the container \S+-pg-1, which is not in Pulumi's state/);
   expect(await cluster.connectionString()).toBe(login);
   expect((await cluster.run("preview")).stdout).toMatch(unchanged);
