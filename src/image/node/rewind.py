@@ -85,7 +85,11 @@ def rewind(data: str, slot: bytes | None, diverged_segment: int) -> subprocess.C
             os.makedirs(f"{aside}/{SLOT_FOLDER}", mode=0o700, exist_ok=True)
             with open(f"{aside}/{SLOT_FOLDER}/state", "wb") as file:
                 file.write(slot)
-        rename_folder(aside, data)
+            for each in (f"{SLOT_FOLDER}/state", SLOT_FOLDER, "pg_replslot"):
+                sync_path(f"{aside}/{each}")
+        sync_path(f"{aside}/pg_wal")
+        os.rename(aside, data)  # pg_rewind has synced the rest
+        sync_path(os.path.dirname(data))
     return result
 
 
