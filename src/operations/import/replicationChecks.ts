@@ -75,13 +75,13 @@ begin
        where attrelid = c.oid and attnum > 0 and not attisdropped order by special, attnum limit 1) as assignment
       ${fromUserTables} and relpersistence = 'p') own;
   begin
-    execute format('create publication %I for table only %s', '${name}', array_to_string(names, ', only '));
+    execute format('create publication %I %s', '${name}', 'for table only ' || array_to_string(names, ', only '));
   exception when lock_not_available then
     perform set_config('import.said', 'locked', true);
     return;
   end;
   perform set_config('search_path', path, true);
-  for i in 1..cardinality(names) loop
+  for i in 1..coalesce(cardinality(names), 0) loop
     refused[i] := false;
     begin execute updates[i]; exception when object_not_in_prerequisite_state then refused[i] := true; when others then null; end;
     begin execute deletes[i]; exception when object_not_in_prerequisite_state then refused[i] := true; when others then null; end;

@@ -106,10 +106,9 @@ test("a key with a generated column is refused at the start, and the table repli
   await expect.poll(() => asApplication("select area from squares"), { timeout: 60_000 }).toEqual([{ area: 9 }]);
 });
 
-test("a second import is refused while no worker is free, and replicates after the printed remedy", async () => {
+test("a second import, of a database without tables, is refused while no worker is free, and replicates after the printed remedy", async () => {
   await source.query("create database second");
   const address = oldServer.address.replace(/shop$/, "second");
-  await query(address, "create table items (id int primary key)");
   const follow = ["--from", address, "--into", "second", "--follow"];
   expect(await cluster.try("import", ...follow)).toMatchObject({
     exitCode: 1,
