@@ -1,5 +1,6 @@
 import type * as docker from "@pulumi/docker";
 import type * as pulumi from "@pulumi/pulumi";
+import { stopTimeoutSeconds } from "../src/docker/timeLimits.ts";
 import type { ClusterPlan, ContainerPlan, NodePlan } from "../src/model/clusterPlan.ts";
 import { cpuPeriodMicroseconds } from "../src/model/clusterSpec.ts";
 import { labels } from "../src/model/labels.ts";
@@ -52,9 +53,6 @@ function nodeArgs({ resources }: NodePlan): Partial<docker.ContainerArgs> {
     healthcheck: { tests, interval: "30s", timeout: "5s", retries: 3, startPeriod: "1m0s" },
   };
 }
-
-/** Long enough for a fast shutdown to flush every dirty buffer. A server that is killed earlier needs crash recovery. */
-const stopTimeoutSeconds = 120;
 
 /**
  * For every connection that a node or the backup container opens. With Linux's defaults, a client that waits for a response notices

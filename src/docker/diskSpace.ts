@@ -1,3 +1,4 @@
+import { walSegmentBytes } from "../util/units.ts";
 import { UserError } from "../util/userError.ts";
 import { type Container, ContainerNotRunning } from "./container.ts";
 import { Shell } from "./shell.ts";
@@ -37,8 +38,6 @@ const isLowOnInodes = ({ files }: DiskSpace): boolean => files !== undefined && 
 /** Whether the disk is about to run out of space or inodes, which would stop PostgreSQL. */
 export const isNearlyFull = (disk: DiskSpace): boolean =>
   disk.free === 0 || disk.free < reservedDiskBytes(disk.size) / 2 || isLowOnInodes(disk);
-
-const walSegmentBytes = 16 * 2 ** 20;
 
 /** Whether the disk has no room for one more WAL file, so that writes fail. */
 export const isFull = ({ free, files }: DiskSpace): boolean => free < walSegmentBytes || files === 0;

@@ -1,6 +1,7 @@
 import type { ClusterPlan } from "../model/clusterPlan.ts";
 import { paths } from "../model/paths.ts";
 import { shellQuote } from "../util/commandLine.ts";
+import { dayMs } from "../util/units.ts";
 import { containerOf } from "./clusterContainers.ts";
 import { ignoreUnreachableHost } from "./container.ts";
 import { proxyVariables } from "./dockerConfig.ts";
@@ -31,8 +32,6 @@ echo asked
 apt-get $options --print-uris dist-upgrade | tr -d "'" | while read -r uri file rest; do
   echo "$file $(date -d "$(curl -sIL -m 5 "$uri" | sed -n 's/^last-modified: *//Ip' | tail -1)" +%s)"
 done`;
-
-const dayMs = 86_400_000;
 
 /**
  * Reads the packages of the cluster's image; undefined if no node is running. With `queryApt`, a job container also

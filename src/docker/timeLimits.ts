@@ -11,3 +11,6 @@ export const timeLimits = {
   /** Work that grows with the data runs for as long as the Engine answers. */
   data: Infinity,
 } as const;
+
+/** Long enough for a fast shutdown to flush every dirty buffer. A server that is killed earlier needs crash recovery. */
+export const stopTimeoutSeconds = 120;

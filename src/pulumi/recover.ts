@@ -1,4 +1,5 @@
 import type Docker from "dockerode";
+import { stopTimeoutSeconds } from "../docker/timeLimits.ts";
 import { stackConfigPath } from "../model/clusterSpec.ts";
 import { labels } from "../model/labels.ts";
 import { createProgress, say } from "../util/progress.ts";
@@ -59,9 +60,6 @@ export async function exportStackState(stack: string, isInline: boolean): Promis
     );
   }
 }
-
-/** How long PostgreSQL may take to shut down. */
-const stopTimeoutSeconds = 120;
 
 /**
  * Removes untracked containers and networks, whose names would clash with those that Pulumi is about to create. These

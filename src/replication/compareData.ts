@@ -1,5 +1,5 @@
 import pg from "pg";
-import { UserError } from "../util/userError.ts";
+import { UserError, userMessage } from "../util/userError.ts";
 import { type ExtensionConfigTable, extensionConfigTablesQuery, fromUserTables } from "./catalogQueries.ts";
 import { type ClientTools, type Side, searchPathQuery, setSearchPath } from "./clientTools.ts";
 
@@ -155,8 +155,7 @@ async function hashBatch(
 set transaction snapshot ${pg.escapeLiteral(snapshot)};
 ${queries.join("\n")}`;
   const output = await tools.text(side, script).catch((error) => {
-    if (!(error instanceof UserError)) throw error;
-    const reached = [...error.message.matchAll(/^at (\d+)$/gm)].at(-1);
+    const reached = [...userMessage(error).matchAll(/^at (\d+)$/gm)].at(-1);
     const reason = error.message.replaceAll(/^at \d+\n/gm, "");
     throw new UserError(reached ? `${items[Number(reached[1])]!.name}: ${reason}${adviseOnEncoding(reason)}` : reason);
   });

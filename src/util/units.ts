@@ -1,3 +1,6 @@
+export const dayMs = 86_400_000;
+export const walSegmentBytes = 16 * 2 ** 20;
+
 /** Formats a size in decimal units, as disk vendors do: `4.1 kB`. */
 export function formatBytes(value: number): string {
   const units = ["B", "kB", "MB", "GB", "TB"];

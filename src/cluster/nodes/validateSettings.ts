@@ -3,7 +3,7 @@ import type { Client } from "pg";
 import { JobContainer } from "../../docker/job.ts";
 import type { ResourcesSpec } from "../../model/clusterSpec.ts";
 import { withConnection } from "../../postgres/connections.ts";
-import { UserError } from "../../util/userError.ts";
+import { UserError, userMessage } from "../../util/userError.ts";
 
 export interface ValidationTarget {
   readonly stack: string;
@@ -47,9 +47,8 @@ export async function validateIntermediateSettings(
   try {
     await validateSettings(parameters, target);
   } catch (error) {
-    if (!(error instanceof UserError)) throw error;
     throw new UserError(
-      `Standbys need the raised parameters before ${kept.join(", ")} can be lowered, and a node does not have enough memory for both.\nLower ${kept.join(", ")} first, run \`up\`, and then raise the others.\n${error.message}`,
+      `Standbys need the raised parameters before ${kept.join(", ")} can be lowered, and a node does not have enough memory for both.\nLower ${kept.join(", ")} first, run \`up\`, and then raise the others.\n${userMessage(error)}`,
     );
   }
 }

@@ -7,7 +7,7 @@ import type { ClusterPlan } from "../../model/clusterPlan.ts";
 import { stackConfigPath } from "../../model/clusterSpec.ts";
 import { commandLine } from "../../util/commandLine.ts";
 import { projectDir } from "../../util/project.ts";
-import { formatAgo } from "../../util/units.ts";
+import { dayMs, formatAgo } from "../../util/units.ts";
 import { readBackups } from "./readBackups.ts";
 
 /** Starts the first line of a stack file whose restore has not finished. The command that resumes the restore comes next. */
@@ -27,8 +27,6 @@ async function checkPendingRestore({ plan: { stack } }: TargetContext): Promise<
     `Stack ${stack} is waiting for its restore to finish: ${firstLine!.slice(pendingRestoreMarker.length)}. To start with an empty database instead, remove the first line of ${file}.`,
   );
 }
-
-const dayMs = 86_400_000;
 
 /** Returns a warning if an edit replaces or removes nodes, and some scope has had no successful restore test for a day. */
 export async function warnOfUntestedBackups(plan: ClusterPlan, { list }: Changes): Promise<string[]> {

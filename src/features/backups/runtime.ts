@@ -11,7 +11,7 @@ import { limits } from "../../observe/alerts.ts";
 import { type Evidence, type NoAnswer, noAnswer, type Primary, primaryOf } from "../../observe/evidence.ts";
 import { recloneCommand } from "../../postgres/patroni.ts";
 import { commandLine, logsCommand } from "../../util/commandLine.ts";
-import { formatAgo, formatBytes, formatMinute, pluralize } from "../../util/units.ts";
+import { formatAgo, formatBytes, formatMinute, pluralize, walSegmentBytes } from "../../util/units.ts";
 import { backupContainerFor } from "./feature.ts";
 import {
   type Backup,
@@ -41,8 +41,6 @@ function unreadable(error: BackupContainerError): Evidence["backups"] {
 
 /** By then, a backup container that finds no backup has begun one. */
 const startUpMs = 60_000;
-
-const walSegmentBytes = 16 * 1024 * 1024;
 
 /** Checks the last backup and its restore test, and that the WAL archive covers everything written since. */
 export function examineBackups(evidence: Evidence): Finding[] {

@@ -1,5 +1,5 @@
 import pg, { type Client } from "pg";
-import { UserError } from "../../util/userError.ts";
+import { UserError, userMessage } from "../../util/userError.ts";
 import type { LogicalSpec, PublicationSpec } from "./keys.ts";
 import { runAllUnprivileged, type UnprivilegedQuery, unprivilegedQuery } from "./privileges.ts";
 import { quoteTableName } from "./remedies.ts";
@@ -122,10 +122,7 @@ export async function examinePublications(client: Client, { publications }: Logi
     await client.query("begin");
     await withStackKey(`publications[${index}] (${publication.name})`, () =>
       checkReplicable(client, publication, tolerated),
-    ).catch((error) => {
-      if (!(error instanceof UserError)) throw error;
-      problems.push(error.message);
-    });
+    ).catch((error) => problems.push(userMessage(error)));
     await client.query("rollback");
   }
   return problems;

@@ -3,16 +3,14 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Node, RawStmt } from "libpg-query";
 import pg, { type Client } from "pg";
+import { ifFileExists } from "../../util/project.ts";
 import { UserError } from "../../util/userError.ts";
 import { runAs } from "./privileges.ts";
 
 function readSchemaFile(path: string, index: number): string {
-  try {
-    return readFileSync(join("configs", path), "utf8");
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
-    throw new UserError(`schema[${index}] = ${path}: no such file in configs/.`);
-  }
+  const text = ifFileExists(() => readFileSync(join("configs", path), "utf8"));
+  if (text === undefined) throw new UserError(`schema[${index}] = ${path}: no such file in configs/.`);
+  return text;
 }
 
 /** Whether `text` has the hash `sha256`, allowing for line endings that git has converted in this checkout. */

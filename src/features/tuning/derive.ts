@@ -7,7 +7,7 @@ const [MB, GB] = [2 ** 20, 2 ** 30];
 
 const clamp = (value: number, min: number, max = Number.POSITIVE_INFINITY) => Math.min(Math.max(value, min), max);
 const wholeMegabytes = (bytes: number) => Math.floor(bytes / MB) * MB;
-const size = (bytes: number) => formatNumber(wholeMegabytes(bytes), "B");
+export const size = (bytes: number): string => formatNumber(wholeMegabytes(bytes), "B");
 
 /** The size of /dev/shm for a node with `memory` bytes. Never below the default without tuning. */
 export const deriveShmSize = (memory: number): number => clamp(wholeMegabytes(memory / 8), 256 * MB);

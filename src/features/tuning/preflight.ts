@@ -2,7 +2,7 @@ import { type EditContext, type Guards, pass, refuse, unknown, type Verdict } fr
 import { bufferBytes } from "../../cluster/nodes/memory.ts";
 import { engineAt } from "../../docker/engine.ts";
 import type { ClusterSpec } from "../../model/clusterSpec.ts";
-import { formatNumber } from "../../model/keys/parameters.ts";
+import { size } from "./derive.ts";
 
 export const tuningGuards: Guards = { edit: [{ subject: "whether the hosts have enough memory", check: checkHosts }] };
 
@@ -18,9 +18,6 @@ async function checkHosts({ spec, edit, unreachableHosts }: EditContext): Promis
   const warnings = verdicts.flatMap((each) => (each.result === "pass" ? each.warnings : []));
   return verdicts.find(({ result }) => result !== "pass") ?? pass(warnings);
 }
-
-const megabyte = 2 ** 20;
-const format = (bytes: number): string => formatNumber(Math.floor(bytes / megabyte) * megabyte, "B");
 
 /**
  * Refuses buffers that grow beyond a host's memory, and warns if only the nodes' limits exceed it. A cluster that is
@@ -41,18 +38,18 @@ export function checkHostMemory(
   }
   if (memory <= host.bytes) return pass();
   const nodes = names.join(", ");
-  const available = `${where} has ${format(host.bytes)}`;
-  const remedy = `lower \`resources.memory\` to less than ${format(host.bytes / names.length)} for each node`;
+  const available = `${where} has ${size(host.bytes)}`;
+  const remedy = `lower \`resources.memory\` to less than ${size(host.bytes / names.length)} for each node`;
   if (buffersGrow && buffers >= host.bytes) {
     return refuse(
-      `The shared_buffers of ${nodes} add up to ${format(buffers)}, but ${available}: PostgreSQL would be OOM-killed.
+      `The shared_buffers of ${nodes} add up to ${size(buffers)}, but ${available}: PostgreSQL would be OOM-killed.
 What to do: ${remedy}, and \`shared_buffers\` too if you have set it.`,
     );
   }
   // Without tuning, `memory` is only a limit, which is worth a warning once: when it is raised.
   if (spec.tuning !== "auto" && (before === undefined || memory <= before.memory)) return pass();
   return pass([
-    `\`resources.memory\` of ${nodes} adds up to ${format(memory)}, but ${available}, and may run out of memory.
+    `\`resources.memory\` of ${nodes} adds up to ${size(memory)}, but ${available}, and may run out of memory.
 What to do: ${remedy}.`,
   ]);
 }

@@ -3,8 +3,7 @@ import { type Finding, fail, note, pass } from "../../model/finding.ts";
 import { limits } from "../../observe/alerts.ts";
 import type { Evidence } from "../../observe/evidence.ts";
 import { commandLine } from "../../util/commandLine.ts";
-
-const dayMs = 86_400_000;
+import { dayMs } from "../../util/units.ts";
 
 /** Checks for pending security updates. */
 export function examinePackages({ plan: { stack }, at, packages }: Evidence): readonly Finding[] {

@@ -8,7 +8,7 @@ import { type ClusterPlan, clientScope } from "../../model/clusterPlan.ts";
 import { paths } from "../../model/paths.ts";
 import { Patroni } from "../../postgres/patroni.ts";
 import { pluralize } from "../../util/units.ts";
-import { UserError } from "../../util/userError.ts";
+import { UserError, userMessage } from "../../util/userError.ts";
 import type { Pace } from "./clients.ts";
 import type { ScenarioName } from "./scenarioNames.ts";
 import { scenarios } from "./scenarios.ts";
@@ -100,8 +100,7 @@ export async function runDrill(
     .then(
       () => witness.now(),
       (error) => {
-        if (!(error instanceof UserError)) throw error;
-        say(error.message);
+        say(userMessage(error));
         return null;
       },
     );

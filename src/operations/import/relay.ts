@@ -4,7 +4,7 @@ import { isMultiHost } from "../../model/addresses.ts";
 import { labels } from "../../model/labels.ts";
 import type { ClientTools } from "../../replication/clientTools.ts";
 import type { Conninfo } from "../../replication/conninfo.ts";
-import { UserError } from "../../util/userError.ts";
+import { UserError, userMessage } from "../../util/userError.ts";
 import type { Target } from "./target.ts";
 
 /** Below Linux's ephemeral port range, so that the relay's port is still free after a restart. */
@@ -80,9 +80,8 @@ for port in range(int(sys.argv[2]), 65536):
 /** Searches in the relay's own network: with Docker Desktop, Colima or rootless Docker, this process is in a different one. */
 async function findFreePort(tools: ClientTools, address: string): Promise<number> {
   const output = await tools.run('python3 -c "$@"', findPortScript, address, `${firstRelayPort}`).catch((error) => {
-    if (!(error instanceof UserError)) throw error;
     throw new UserError(
-      `--follow needs a relay on ${address}, the gateway of the cluster's network, but this Docker Engine does not let a container listen on that address: ${error.message}\nStop your application, and import without --follow.`,
+      `--follow needs a relay on ${address}, the gateway of the cluster's network, but this Docker Engine does not let a container listen on that address: ${userMessage(error)}\nStop your application, and import without --follow.`,
     );
   });
   return Number(output);

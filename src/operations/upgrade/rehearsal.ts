@@ -9,7 +9,7 @@ import { ClientTools } from "../../replication/clientTools.ts";
 import { oidColumns } from "../../replication/compareData.ts";
 import type { Progress } from "../../util/progress.ts";
 import { formatBytes, pluralize } from "../../util/units.ts";
-import { UserError } from "../../util/userError.ts";
+import { userMessage } from "../../util/userError.ts";
 import { analyze, dump, restore } from "./copy.ts";
 import { addRoles, createUpgradeRoles } from "./globalObjects.ts";
 import { comparePlans, readBusiestStatements } from "./plans.ts";
@@ -68,9 +68,8 @@ export async function rehearse(live: Side, version: number, image: string, progr
       result.copyMs += copyMs;
       result.pauseMs += pauseMs;
     } catch (error) {
-      if (!(error instanceof UserError)) throw error;
       result.obstacles.push(
-        `${database}: the copy failed; change or drop this object first:\n${error.message.replaceAll(/^/gm, "    ")}`,
+        `${database}: the copy failed; change or drop this object first:\n${userMessage(error).replaceAll(/^/gm, "    ")}`,
       );
       continue;
     }
