@@ -165,10 +165,15 @@ export const damagedFile: Fault = {
 
 const etcd = `curl -sf --cacert ${paths.ca} --cert ${paths.certificate} https://localhost:2379/v3/maintenance`;
 
-export const etcdAlarm = byScript(
-  "etcd has exceeded its quota",
-  "arbiter",
-  `id=$(${etcd}/status -d '{}' | grep -oP 'member_id":"\\K\\d+')
-  ${etcd}/alarm -d '{"action": "ACTIVATE", "alarm": "NOSPACE", "memberID": "'$id'"}'`,
-  /^FAIL arbiter: .*NOSPACE/,
-);
+/** The arbiter's main process would clear the alarm within seconds, so that process is suspended until the remedy has run. */
+export const etcdAlarm: Fault = {
+  title: "etcd has exceeded its quota",
+  async inflict({ cluster }) {
+    await cluster.container("arbiter").handle.kill({ signal: "STOP" });
+    const script = `id=$(${etcd}/status -d '{}' | grep -oP 'member_id":"\\K\\d+')
+      ${etcd}/alarm -d '{"action": "ACTIVATE", "alarm": "NOSPACE", "memberID": "'$id'"}'
+      { while ${etcd}/status -d '{}' | grep NOSPACE; do sleep 0.5; done; kill -CONT 1; } &> /dev/null &`;
+    await cluster.shell("arbiter", script);
+  },
+  cause: /^FAIL arbiter: .*NOSPACE/,
+};
