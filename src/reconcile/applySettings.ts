@@ -22,6 +22,9 @@ import { listPendingRestarts, restartPending } from "./rollingRestart.ts";
 /** How long a node may take to reload its settings. */
 const timeoutMs = 120_000;
 
+/** Where Patroni's default differs from PostgreSQL's, and this project sets none. */
+const patroniDefaults = { wal_keep_size: "128MB", wal_log_hints: "on" };
+
 /**
  * Applies the declared settings to a Patroni cluster: validates them on a temporary server, writes them, waits until every node
  * has reloaded them, and restarts one by one the nodes that need it. A value that PostgreSQL rejects never reaches the cluster.
@@ -44,7 +47,7 @@ export async function applySettings(
   const { parameters } = declared.postgresql;
   // A parameter that is no longer declared returns to its default, which may need a restart, too.
   const names = Object.keys({ ...current.postgresql?.parameters, ...parameters });
-  const expected = await validateSettings(parameters, trial, [...names, ...standbyLimits]);
+  const expected = await validateSettings({ ...patroniDefaults, ...parameters }, trial, [...names, ...standbyLimits]);
   await refuseFewerThanPrepared(patroni, connections, expected);
   for (const limits of await planLimitSteps(patroni, connections, expected, parameters, trial)) {
     const settings = { ...declared, postgresql: { ...declared.postgresql, parameters: { ...parameters, ...limits } } };
