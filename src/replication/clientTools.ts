@@ -58,14 +58,13 @@ export class ClientTools implements AsyncDisposable {
     await this.job[Symbol.asyncDispose]();
   }
 
-  /** How many tables to copy in parallel. */
-  async parallelJobCount(): Promise<number> {
-    return Math.min(8, Math.max(2, (await this.container.engine.info()).NCPU));
+  parallelJobCount(): Promise<number> {
+    return parallelJobCount(this.container);
   }
 
   /** Terminates every running program and refuses to start new ones until `resume`. The container keeps running. */
   async interrupt(): Promise<void> {
-    this.interruption ??= this.container.exec(["bash", "-c", "kill -TERM -1"]);
+    this.interruption ??= this.container.exec(["bash", "-c", "kill -TERM -1; kill -CONT -1"]); // see `withThrottle`
     await this.interruption;
   }
 
@@ -130,6 +129,10 @@ export class ClientTools implements AsyncDisposable {
     return new PsqlSession(await this.container.open(["bash", "-c", `${scriptPrelude}; ${script}`]));
   }
 }
+
+/** How many tables to copy in parallel on a container's host. */
+export const parallelJobCount = async ({ engine }: Container): Promise<number> =>
+  Math.min(8, Math.max(2, (await engine.info()).NCPU));
 
 /** Prints one row per line, without headers. */
 export const psql = "psql -XAtq -v ON_ERROR_STOP=1";

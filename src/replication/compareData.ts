@@ -1,4 +1,6 @@
 import pg from "pg";
+import { inParallel } from "../util/inParallel.ts";
+import { startMeter } from "../util/meter.ts";
 import { UserError, userMessage } from "../util/userError.ts";
 import { type ExtensionConfigTable, extensionConfigTablesQuery, fromUserTables } from "./catalogQueries.ts";
 import { type ClientTools, type Side, searchPathQuery, setSearchPath } from "./clientTools.ts";
@@ -13,6 +15,7 @@ export interface Comparison {
 
 /** Largest table first. Columns are sorted by name, because inherited columns may be in another order in a copy. */
 const tablesQuery = `select format('%I.%I', nspname, relname) as name, pg_table_size(c.oid) as size,
+    case when current_setting('server_version_num')::int >= 140000 then pg_relation_size(c.oid) / 8192 else 0 end as pages,
     array(select attname from pg_attribute where attrelid = c.oid and attnum > 0 and not attisdropped order by attname) as columns
   ${fromUserTables} order by 2 desc`;
 
@@ -37,7 +40,12 @@ const largeObjectsItemName = "large objects";
 export interface ChecksumItem {
   readonly name: string;
   readonly size: number;
-  readonly query: string;
+  /** The pages of a table that can be read in ranges, which PostgreSQL does efficiently since version 14. */
+  readonly pages?: number;
+  /** `where`: empty, or the clause that selects a range of pages. */
+  readonly query: (where: string) => string;
+  /** Combines the hashes of two ranges. By default, they are added. */
+  readonly merge?: (one: string, other: string) => string;
   /** The search_path for `query`: the planner reads the functions of a table's indexes, which may use unqualified names. */
   readonly path: string;
 }
@@ -47,27 +55,26 @@ const maxBatch = { size: 20e6, length: 200 };
 
 /** Lists what to compare, from the source's catalogs: user tables, extension configuration tables and large objects. */
 export async function listChecksumItems(tools: ClientTools): Promise<readonly ChecksumItem[]> {
-  const tables = await tools.rows<{ name: string; size: number; columns: string[] }>("source", tablesQuery);
+  const tables = await tools.rows<{ name: string; size: number; pages: number; columns: string[] }>(
+    "source",
+    tablesQuery,
+  );
   const configTables = await tools.rows<ExtensionConfigTable>(
     "source",
     `${extensionConfigTablesQuery} and relkind <> 'S'`,
   );
   const settingsQuery = `select ${searchPathQuery} as path, getdatabaseencoding() as encoding`;
   const { path, encoding } = await tools.row<{ path: string; encoding: string }>("source", settingsQuery);
-  const item = (name: string, size: number, rows: string) => ({
-    name,
-    size,
-    query: hashQuery(rows, encoding),
-    path,
-  });
   return [
-    ...tables.map(({ name, size, columns }) =>
-      item(name, size, `(select ${columns.map(pg.escapeIdentifier).join(", ")} from only ${name})`),
-    ),
-    ...configTables.map(({ name, columns, condition }) =>
-      item(name, 0, `(select ${columns.join(", ")} from only ${name} ${condition})`),
-    ),
-    { name: largeObjectsItemName, size: 0, query: largeObjectsChecksumQuery, path: "" },
+    ...tables.map(({ columns, ...table }) => {
+      const rows = `select ${columns.map(pg.escapeIdentifier).join(", ")} from only ${table.name}`;
+      return { ...table, path, query: (where: string) => hashQuery(`(${rows} ${where})`, encoding) };
+    }),
+    ...configTables.map(({ name, columns, condition }) => {
+      const query = () => hashQuery(`(select ${columns.join(", ")} from only ${name} ${condition})`, encoding);
+      return { name, size: 0, path, query };
+    }),
+    { name: largeObjectsItemName, size: 0, query: () => largeObjectsChecksumQuery, path: "" },
   ];
 }
 
@@ -86,22 +93,39 @@ export async function computeChecksums(
   jobs: number,
   report: (detail: string) => void = () => {},
 ): Promise<Checksums> {
-  const pending = inBatches(items);
+  const describe = startMeter();
   const total = items.reduce((sum, { size }) => sum + size, 1);
   const sums = new Map<string, Checksum>();
   let doneBytes = 0;
-  const worker = async () => {
-    for (let batch = pending.shift(); batch; batch = pending.shift()) {
-      const checksums = await hashBatch(tools, side, snapshot, batch);
-      for (const [index, { name, size }] of batch.entries()) {
-        sums.set(name, checksums[index]!);
-        doneBytes += size;
-      }
-      report(`${Math.floor((100 * doneBytes) / total)} %`);
+  await inParallel(inBatches(items.flatMap(inRanges)), jobs, async (batch) => {
+    const checksums = await hashBatch(tools, side, snapshot, batch);
+    for (const [index, { name, size, merge = addHashes }] of batch.entries()) {
+      const [before, sum] = [sums.get(name), checksums[index]!];
+      sums.set(name, before ? { rows: before.rows + sum.rows, hash: merge(before.hash, sum.hash) } : sum);
+      doneBytes += size;
     }
-  };
-  await Promise.all(Array.from({ length: jobs }, worker));
+    report(describe(doneBytes, total));
+  });
   return sums;
+}
+
+const addHashes = (one: string, other: string) => `${BigInt(one) + BigInt(other)}`;
+
+/** A table is split into ranges of at least this many bytes, and into at most this many. */
+const ranges = { size: 64e6, count: 256 };
+
+/** Splits a large table, so that several jobs share it. The last range has no end, because the other side may have more pages. */
+export function inRanges(item: ChecksumItem): ChecksumItem[] {
+  const { size, pages = 0 } = item;
+  const count = Math.min(Math.floor(size / ranges.size), ranges.count, pages);
+  if (count < 2) return [item];
+  const bound = (operator: string, index: number) =>
+    `ctid operator(pg_catalog.${operator}) '(${Math.floor((index * pages) / count)},0)'`;
+  return Array.from({ length: count }, (_, index) => {
+    const where = `where ${bound(">=", index)}${index + 1 < count ? ` and ${bound("<", index + 1)}` : ""}`;
+    // The planner would prefer a parallel scan of the whole table.
+    return { ...item, size: size / count, query: () => `set local enable_seqscan = off; ${item.query(where)}` };
+  });
 }
 
 export function compareChecksums(source: Checksums, target: Checksums): Comparison {
@@ -150,7 +174,7 @@ async function hashBatch(
   snapshot: string,
   items: readonly ChecksumItem[],
 ): Promise<Checksum[]> {
-  const queries = items.map(({ path, query }, index) => `${setSearchPath(path)}\\warn at ${index}\n${query};`);
+  const queries = items.map(({ path, query }, index) => `${setSearchPath(path)}\\warn at ${index}\n${query("")};`);
   const script = `begin isolation level repeatable read read only;
 set transaction snapshot ${pg.escapeLiteral(snapshot)};
 ${queries.join("\n")}`;

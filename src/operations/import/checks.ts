@@ -1,12 +1,13 @@
 import { posix } from "node:path";
 import pg, { type Client } from "pg";
-import { readDiskSpace, reservedDiskBytes } from "../../docker/diskSpace.ts";
+import { findDiskShortages } from "../../docker/diskNeeds.ts";
 import { stackConfigPath } from "../../model/clusterSpec.ts";
+import { paths } from "../../model/paths.ts";
 import { fromUserTables, isNotExtensionMember } from "../../replication/catalogQueries.ts";
 import type { ClientTools } from "../../replication/clientTools.ts";
 import { createMissingRoles } from "../../replication/subscription.ts";
 import { commandLine, shellQuote } from "../../util/commandLine.ts";
-import { formatBytes, pluralize } from "../../util/units.ts";
+import { formatBytes } from "../../util/units.ts";
 import { UserError } from "../../util/userError.ts";
 import { isImportableRole, sourceOwnerOid } from "./privileges.ts";
 import { asSuperuser, queryTarget, type Target } from "./target.ts";
@@ -232,13 +233,21 @@ export async function createRoles(target: Target, roles: readonly SourceRole[]):
   });
 }
 
-/** Throws a UserError unless Docker's disk has space for one copy per node, plus the dump. */
-export async function requireDiskSpace(tools: ClientTools, { plan, nodes }: Target, { size }: Source): Promise<void> {
-  const disk = await readDiskSpace(tools.container, "/tmp");
-  const needed = size * (nodes.length + 1);
-  if (disk === undefined || disk.free >= needed + reservedDiskBytes(disk.size)) return;
+/** Throws a UserError unless each node's disk has space for a copy, and Docker's disk for the dump, which has no indexes. */
+export async function requireDiskSpace(tools: ClientTools, { nodes }: Target, { size }: Source): Promise<void> {
+  const indexes = await tools.text("source", "select sum(relpages) * 8192 from pg_class where relkind = 'i'");
+  const shortages = await findDiskShortages([
+    ...nodes.map((container) => ({ name: container.name, container, path: paths.dataVolume, bytes: size })),
+    {
+      name: "the temporary dump",
+      container: tools.container,
+      path: "/tmp",
+      bytes: Math.max(0, size - Number(indexes)),
+    },
+  ]);
+  if (shortages.length === 0) return;
   throw new UserError(
-    `Not enough disk space. Nothing was copied. The source has ${formatBytes(size)}: ${pluralize(nodes.length, "node")} and the temporary dump need up to ${formatBytes(needed)} where Docker stores the data of ${plan.stack}. ${formatBytes(disk.free)} are free there, of which ${formatBytes(reservedDiskBytes(disk.size))} are kept in reserve.`,
+    `Not enough disk space. Nothing was copied. The source has ${formatBytes(size)}: ${shortages.join("; ")}.`,
   );
 }
 

@@ -1,7 +1,9 @@
 import pg from "pg";
 import { type ClientTools, withProgressPolling } from "../../replication/clientTools.ts";
+import { watchDump } from "../../replication/dumpProgress.ts";
 import { restoreInOrder } from "../../replication/restoreInOrder.ts";
-import { formatBytes } from "../../util/units.ts";
+import { withThrottle } from "../../replication/throttle.ts";
+import { startMeter } from "../../util/meter.ts";
 import { UserError } from "../../util/userError.ts";
 import type { Source } from "./checks.ts";
 import { dumpConfigTables, restoreConfigTables } from "./extensionConfig.ts";
@@ -38,16 +40,8 @@ const policyEntries = "^[0-9]+; [0-9]+ [0-9]+ (POLICY|ROW SECURITY) ";
 const psqlIgnoringErrors = "psql -Xq -d service=target -o /dev/null 2> /dev/null -f";
 
 /** Dumps the source as of `snapshot`, from `pg_export_snapshot`, into /tmp/dump. */
-export async function dumpSource(
-  { tools, jobs }: ImportContext,
-  source: Source,
-  snapshot: string,
-  update: (detail: string) => void,
-) {
-  const readProgress = async () => {
-    const output = await tools.run("du -sb /tmp/dump 2>/dev/null || echo 0");
-    return `${formatBytes(Number.parseInt(output, 10))} compressed, of a database of ${formatBytes(source.size)}`;
-  };
+export async function dumpSource({ tools, jobs }: ImportContext, snapshot: string, update: (detail: string) => void) {
+  const readProgress = watchDump(tools.container, "/tmp/dump", (sql) => tools.rows("source", sql));
   const script = `rm -rf /tmp/dump; ${dumpCommand} -Fd --compress=lz4 -j "$1" --snapshot="$2" -f /tmp/dump`;
   await withProgressPolling(readProgress, update, () => tools.run(script, `${jobs}`, snapshot));
   await dumpConfigTables(tools, snapshot);
@@ -60,9 +54,10 @@ export async function restoreIntoTarget(
   update: (detail: string) => void,
 ) {
   const { database, owner } = target;
+  const describe = startMeter();
   const readProgress = async () => {
     const rows = await queryTarget(target, "select pg_database_size($1)::float8 as size", "postgres", [database]);
-    return `${formatBytes(rows[0]!.size)} of about ${formatBytes(source.size)}`;
+    return describe(rows[0]!.size, source.size);
   };
   const script = `${await restoreListScript(tools, target)}
     grep -Ev '${policyEntries}' /tmp/list > /tmp/first; grep -E '${policyEntries}' /tmp/list > /tmp/last
@@ -70,7 +65,8 @@ export async function restoreIntoTarget(
     ${psqlIgnoringErrors} /tmp/mappings &&
     ${restoreInOrder(`${restoreCommand} -d service=target --section=data --section=post-data "$2"`, "/tmp/first", jobs)} &&
     ${restoreCommand} -d service=target -L /tmp/last "$2"`;
-  await withProgressPolling(readProgress, update, () => tools.run(script, owner, "/tmp/dump")).catch((error) => {
+  const load = () => withThrottle(target.container, tools.container, () => tools.run(script, owner, "/tmp/dump"));
+  await withProgressPolling(readProgress, update, load).catch((error) => {
     if (!(error instanceof UserError)) throw error;
     const advice =
       violationAdvice.find(([pattern]) => pattern.test(error.message))?.[1] ?? adviseRefresh(error.message)[0];

@@ -121,11 +121,16 @@ async function copyAndCompare(context: CopyContext, source: Source, address: Con
         publishAndCreateSlot(tools, name, sourceSession, progress.note),
       )
     : exportSnapshot(sourceSession));
-  await progress.step("Reading", (update) => dumpSource(context, source, snapshot, update));
+  await progress.step("Reading", (update) => dumpSource(context, snapshot, update));
   const items = await listChecksumItems(tools);
   // The source is idle during the restore, so its checksums are computed meanwhile.
+  const hashSource = async () => {
+    const sums = await computeChecksums(tools, "source", snapshot, items, Math.ceil(jobs / 2));
+    await sourceSession.queryValue("rollback; select 1;"); // releases the snapshot, which holds back vacuum
+    return sums;
+  };
   const [sourceSums] = await progress.step("Writing", (update) =>
-    Promise.all([computeChecksums(tools, "source", snapshot, items, 1), restoreIntoTarget(context, source, update)]),
+    Promise.all([hashSource(), restoreIntoTarget(context, source, update)]),
   );
   using targetSession = await tools.session("target");
   const targetSnapshot = await exportSnapshot(targetSession);

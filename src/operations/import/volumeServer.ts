@@ -71,13 +71,15 @@ export async function serveVolume(
     const startupError = async () =>
       new UserError(`PostgreSQL does not start on volume ${volume}: ${(await container.logTail(10)).trimEnd()}
 Start the server in your usual way, and import from its address: --from postgres://…`);
+    let log = "";
     const user = await until(
       async () => {
-        const log = await container.logTail(50);
+        log = await container.logTail(50);
         if (log.includes(exitMarker)) throw await startupError();
         return /user=(.*)\n[\s\S]*ready to accept connections/.exec(log)?.[1];
       },
-      { timeout: 120_000, onTimeout: startupError },
+      // Since PostgreSQL 15, crash recovery logs its position every ten seconds.
+      { timeout: 120_000, progress: () => log.match(/current (LSN|path): .*/g)?.at(-1), onTimeout: startupError },
     );
     const source = { host: "127.0.0.1", port: "5432", user };
     return {

@@ -1,10 +1,17 @@
-import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
-import pg from "pg";
 import type { Container } from "../../docker/container.ts";
+import { paths } from "../../model/paths.ts";
 import { psqlSession, withConnection } from "../../postgres/connections.ts";
-import { psqlCommand } from "../../util/commandLine.ts";
+import { parallelJobCount, withProgressPolling } from "../../replication/clientTools.ts";
+import { watchDump } from "../../replication/dumpProgress.ts";
+import { withThrottle } from "../../replication/throttle.ts";
+import { inParallel } from "../../util/inParallel.ts";
+import { startMeter } from "../../util/meter.ts";
+import type { Progress } from "../../util/progress.ts";
+import { UserError } from "../../util/userError.ts";
+
+const dump = `${paths.dataVolume}/dump`;
 
 /** Returns a statement that sets the database owner's search_path. pg_catalog comes first, because a dump does not qualify its names. */
 async function readOwnerSearchPath(server: Container, database: string): Promise<string> {
@@ -16,114 +23,84 @@ async function readOwnerSearchPath(server: Container, database: string): Promise
 }
 
 /**
- * A dump empties search_path, but functions in checks and generated columns often use unqualified names. So rows and indexes are restored
- * with the owner's search_path: `sed` removes the line that empties it from the second dump's header, which precedes any user's text.
+ * Dumps with `$2` jobs, and splits the entries into lists, whose names it prints after the number of their stage. Small tables stay in
+ * the dump's order, because those of an extension have their foreign keys already. `restoreInOrder` says why the last stage is serial.
  */
-const sendScript = `${psqlSession}; set -eo pipefail; export PGDATABASE=$1
-pg_dump --create --no-subscriptions --section=pre-data
-printf '%s\\n' "$2"
-pg_dump --no-subscriptions --section=data --section=post-data | sed "0,/^SELECT pg_catalog.set_config('search_path'/{//d}"`;
+const dumpScript = `${psqlSession}; set -eo pipefail; export PGDATABASE=$1
+pg_dump --no-subscriptions --section=data --section=post-data --format=directory --compress=zstd:1 --no-sync --jobs=$2 -f ${dump}
+cd ${dump}; mkdir lists
+{ echo none; find . -name '*.dat.zst' -size +1M -printf '%f\\n'; } > large
+pg_restore --list . | awk -v jobs=$2 'NR == FNR { large[$1]; next } /^;/ { next }
+  { list = "4-rest"; id = $1 + 0 }
+  $4 == "TABLE" && $5 == "DATA" { list = ((id ".dat.zst") in large) ? "2-table-" id : "1-tables" }
+  $4 == "CONSTRAINT" || $4 == "INDEX" && $5 != "ATTACH" { list = "3-indexes-" (indexes++ % (2 * jobs)) }
+  { print >> ("lists/" list); close("lists/" list) }' large -
+ls lists`;
 
 /**
- * Runs in the primary's container, so that it cleans up even if this process dies. Only the stream's last statement opens the database, so
- * a database that is still closed afterwards is incomplete.
+ * A dump empties search_path, but functions in checks and generated columns often use unqualified names. So rows and indexes are restored
+ * with the owner's search_path: `sed` removes the line that empties it from the header, which precedes any user's text.
  */
-const receiveScript = `${psqlSession}; PGOPTIONS+=" -c statement_timeout=0 -c timescaledb.restoring=on"
-sql() { psql -XAtq -v ON_ERROR_STOP=1 -v name="$name" -v aside="$aside" postgres; }
-name=$1 aside=$2
-[ -z "$aside" ] || sql > /dev/null <<'SQL' || { sql <<< 'alter database :"name" allow_connections true'; exit 1; }
-alter database :"name" allow_connections false;
-select pg_terminate_backend(pid, 5000) from pg_stat_activity where datname = :'name';
-alter database :"name" rename to :"aside";
-alter database :"aside" allow_connections true;
-SQL
-before=$(sql <<< "select oid from pg_database where datname = :'name'")
-[ -z "$before" ] || { echo "database $name was created meanwhile" >&2; exit 1; }
-exec 3>&1
-said=$(psql -XAtq -v ON_ERROR_STOP=1 postgres | tail -n 1)
-[ "$said" = restored ] && echo restored && exit
-sql <<< 'drop database if exists :"name" with (force)'
-[ -z "$aside" ] || sql <<< 'alter database :"aside" rename to :"name"'`;
+const listScript = `printf '%s\\n' "$1"
+pg_restore -L "${dump}/lists/$2" -f - ${dump} | LC_ALL=C sed "0,/^SELECT pg_catalog.set_config('search_path'/{//d}"`;
 
-interface DatabaseCopy {
-  readonly database: string;
-  /** The new name of the existing database; empty if there is none. */
-  readonly aside: string;
-  /** The connection limit that the database gets once it is complete. */
-  readonly limit: number;
+const receiveScript = `${psqlSession}; PGOPTIONS+=" -c statement_timeout=0 -c timescaledb.restoring=on"; set -o pipefail
+zstd -dq | PGDATABASE=$1 psql -Xq -v ON_ERROR_STOP=1 > /dev/null && echo received`;
+
+/** Runs the SQL that `script` prints in `copy` on the primary. Superusers cannot log in over the network, so the SQL passes through here. */
+async function send(copy: Container, primary: Container, database: string, script: string, ...args: readonly string[]) {
+  const compressed = `${psqlSession}; set -eo pipefail; { ${script}; } | zstd -1`;
+  const receiver = await primary.open(["bash", "-c", receiveScript, "receive", database]);
+  const sender = await copy.session(["bash", "-c", compressed, "send", ...args], {});
+  const sent = Promise.allSettled([sender.exitCode, text(sender.errors), pipeline(sender.output, receiver.input)]);
+  const [answer, errors] = await Promise.all([text(receiver.output), text(receiver.errors)]);
+  if (answer !== "received\n") {
+    sender.input.destroy();
+    throw new UserError(errors.trim() || `the connection to ${primary.name} was lost`);
+  }
+  const [exit, output] = await sent;
+  if (exit.status === "fulfilled" && exit.value === 0) return;
+  throw new UserError((output.status === "fulfilled" && output.value.trim()) || "the dump could not be read");
 }
 
-/** Dumps a database from the restored server into the primary. Returns the error messages if that failed. */
+export async function readDatabaseSize(server: Container, database: string): Promise<number> {
+  const query = "select pg_database_size($1)::float8 as size";
+  return (await withConnection(server, (client) => client.query(query, [database]))).rows[0].size;
+}
+
+/** Creates a database of the restored server on the primary, under the same name. Throws a UserError. */
 export async function copyDatabase(
   copy: Container,
   primary: Container,
-  { database, aside, limit }: DatabaseCopy,
-): Promise<string | undefined> {
-  const sender = await copy.session(
-    ["bash", "-c", sendScript, "send", database, await readOwnerSearchPath(copy, database)],
-    {},
+  database: string,
+  progress: Progress,
+): Promise<void> {
+  const jobs = await parallelJobCount(primary);
+  const searchPath = await readOwnerSearchPath(copy, database);
+  const size = await readDatabaseSize(copy, database);
+  await send(
+    copy,
+    primary,
+    "postgres",
+    "PGDATABASE=$1 pg_dump --create --no-subscriptions --section=pre-data",
+    database,
   );
-  const receiver = await primary.open(["bash", "-c", receiveScript, "receive", database, aside]);
-  const errorOutput = Promise.all([text(sender.errors), text(receiver.errors)]);
-  const feed = async () => {
-    const [exitCode] = await Promise.all([sender.exitCode, pipeline(sender.output, receiver.input, { end: false })]);
-    if (exitCode === 0) receiver.input.write("analyze;\n\\! echo loaded >&3\n");
-    else receiver.input.end();
+  const readDumped = watchDump(
+    copy,
+    dump,
+    async (sql) => (await withConnection(copy, (client) => client.query(sql), database)).rows,
+  );
+  const lists = await progress.step("Reading", (update) =>
+    withProgressPolling(readDumped, update, () => copy.run(["bash", "-c", dumpScript, "dump", database, `${jobs}`])),
+  );
+  const load = async () => {
+    for (const stage of Map.groupBy(lists.split("\n").filter(Boolean), ([number]) => number).values())
+      await inParallel(stage, jobs, (list) => send(copy, primary, database, listScript, searchPath, list));
+    await send(copy, primary, database, `printf '%s\\n' "$1" analyze`, searchPath);
   };
-  // A receiver that fails closes its input early, and prints the reason.
-  const feedError = feed().catch((error: Error) => {
-    receiver.input.end();
-    return error.message;
-  });
-  let isRestored = false;
-  for await (const line of createInterface({ input: receiver.output })) {
-    // Open the database only now: the receiver's buffer may hold hours of index builds, during which the operator may interrupt.
-    if (line === "loaded")
-      receiver.input.end(
-        `alter database ${pg.escapeIdentifier(database)} connection limit ${limit};\nselect 'restored';\n`,
-      );
-    isRestored = line === "restored";
-  }
-  sender.input.destroy();
-  if (isRestored) return undefined;
-  return (await errorOutput).join("").trim() || (await feedError) || `the connection to ${primary.name} was lost`;
-}
-
-/** A row of pg_database. */
-export interface DatabaseState {
-  readonly name: string;
-  /** The connection limit is 0, as it is until a copy is complete. */
-  readonly closed: boolean;
-}
-
-/**
- * Describes what a failed copy has left on the primary, with the command that undoes it. The receiving script cannot clean up if the
- * primary dies, or if a client has taken the database's name.
- */
-export function describeFailedCopy(
-  databases: readonly DatabaseState[],
-  { database, aside }: Pick<DatabaseCopy, "database" | "aside">,
-  psql: string,
-): string {
-  const [current, renamed] = [database, aside].map((wanted) => databases.find(({ name }) => name === wanted));
-  // If the previous database has its name back, a connection limit of 0 is its own setting.
-  if (!renamed && (aside || !current?.closed)) return "Nothing was changed.";
-  const [name, asideName] = [database, aside].map(pg.escapeIdentifier);
-  const sentences: string[] = [];
-  const undo: string[] = [];
-  if (current?.closed) {
-    sentences.push(`The database that is now named ${database} is incomplete.`);
-    undo.push(`drop database ${name} with (force)`);
-  } else if (current) {
-    const newName = aside.replace(/_until_(\d+)$/, "_since_$1");
-    sentences.push(
-      `A client has created a new database ${database} meanwhile, which the command below renames to ${newName}.`,
-    );
-    undo.push(`alter database ${name} rename to ${pg.escapeIdentifier(newName)}`);
-  }
-  if (renamed) {
-    sentences.push(`The previous contents are in the database ${aside}.`);
-    undo.push(`alter database ${asideName} rename to ${name}`, `alter database ${name} allow_connections true`);
-  }
-  return `${sentences.join(" ")} To undo this: ${psqlCommand(psql, "postgres", undo)}`;
+  const describe = startMeter();
+  const readWritten = async () => describe(await readDatabaseSize(primary, database), size);
+  await progress.step("Writing", (update) =>
+    withProgressPolling(readWritten, update, () => withThrottle(primary, copy, load)),
+  );
 }

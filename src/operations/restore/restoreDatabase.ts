@@ -1,7 +1,10 @@
 import pg from "pg";
+import { containerOf } from "../../docker/clusterContainers.ts";
 import type { Container } from "../../docker/container.ts";
+import { findDiskShortages } from "../../docker/diskNeeds.ts";
 import { restoreTemporaryCopy } from "../../features/backups/temporaryCopy.ts";
 import { type ClusterPlan, clientScope } from "../../model/clusterPlan.ts";
+import { paths } from "../../model/paths.ts";
 import { otherVersionOf } from "../../model/postgres/versions.ts";
 import { withConnection } from "../../postgres/connections.ts";
 import { startIsolatedServer } from "../../postgres/isolatedServer.ts";
@@ -9,12 +12,13 @@ import { Patroni } from "../../postgres/patroni.ts";
 import { loadPlan } from "../../reconcile/loadPlan.ts";
 import { prepare } from "../../toolchain/prepare.ts";
 import { commandLine, psqlCommand } from "../../util/commandLine.ts";
-import { say } from "../../util/progress.ts";
+import { createProgress, say } from "../../util/progress.ts";
 import { confirm, isInteractive } from "../../util/prompt.ts";
 import { until } from "../../util/until.ts";
-import { UserError } from "../../util/userError.ts";
-import { copyDatabase, type DatabaseState, describeFailedCopy } from "./copyDatabase.ts";
+import { Refusal, UserError } from "../../util/userError.ts";
+import { copyDatabase, readDatabaseSize } from "./copyDatabase.ts";
 import { parseRecoveryTarget, targetOptions } from "./recoveryTarget.ts";
+import { type DatabaseState, describeFailedCopy, type Replacement, replaceDatabase } from "./replaceDatabase.ts";
 
 export interface RestoreDatabaseOptions {
   readonly stack: string;
@@ -45,7 +49,7 @@ export async function restoreDatabase(options: RestoreDatabaseOptions): Promise<
   }
   const goal = target ? `back to ${target.text}` : "as it was when it was dropped";
   say(`${stack}: restoring database ${database} ${goal}`);
-  const question = `Replace the current database ${database}? It is kept under another name; its clients are disconnected until the restore ends.`;
+  const question = `Replace the current database ${database}? It is kept under another name; its clients can use it until the restore ends, and are then disconnected.`;
   if (exists && !yes && isInteractive() && !(await confirm(question))) {
     say("Nothing was changed.");
     return 1;
@@ -56,24 +60,49 @@ export async function restoreDatabase(options: RestoreDatabaseOptions): Promise<
 
   // Read again, because a failover may have happened during the recovery.
   const primary = await inspectPrimary(plan, database);
-  const aside = primary.exists
-    ? `${database.slice(0, 40)}_until_${new Date().toISOString().replaceAll(/\D/g, "").slice(0, 14)}`
-    : "";
+  await requireDiskSpace(plan, copy.container, database);
+  const names = { database, limit, ...(await renameForCopy(copy.container, database)) };
+  const { staging, aside } = names;
   say(`copying ${database} to ${primary.container.name}`);
-  const failure = await copyDatabase(copy.container, primary.container, { database, aside, limit });
-  if (failure !== undefined) {
+  const wasReplaced = await replaceDatabase(primary.container, names, async () => {
+    await copyDatabase(copy.container, primary.container, staging, createProgress());
+    await inspectPrimary(plan, database); // a slot may have been created meanwhile
+  }).catch(async ({ message: failure }: Error) => {
     throw new UserError(
-      `Database ${database} could not be copied:\n${failure}\n${await describeState(plan, database, aside)}\nFix the cause and repeat the command, or restore the whole cluster as a new stack with --as NEW, and copy the database from there: ${commandLine("import")} --stack ${stack} --from URL --into NAME`,
+      `Database ${database} could not be copied:\n${failure}\n${await describeState(plan, names)}\nFix the cause and repeat the command, or restore the whole cluster as a new stack with --as NEW, and copy the database from there: ${commandLine("import")} --stack ${stack} --from URL --into NAME`,
     );
-  }
+  });
   process.stdout.write(`Database ${database} is restored. The other databases were not touched.\n`);
-  if (aside) {
+  if (wasReplaced) {
     const drop = psqlCommand(primary.container.commands.psql, "postgres", [
       `drop database ${pg.escapeIdentifier(aside)}`,
     ]);
     process.stdout.write(`Its previous contents are in the database ${aside}. When you no longer need them: ${drop}\n`);
   }
   return 0;
+}
+
+async function requireDiskSpace(plan: ClusterPlan, copy: Container, database: string): Promise<void> {
+  const need = { path: paths.dataVolume, bytes: await readDatabaseSize(copy, database) };
+  const shortages = await findDiskShortages([
+    ...clientScope(plan).nodes.map((name) => ({ ...need, name, container: containerOf(plan, name) })),
+    { ...need, name: "the temporary dump", container: copy, bytes: need.bytes / 2 },
+  ]);
+  if (shortages.length > 0)
+    throw new Refusal(`Not enough disk space for a copy of ${database}: ${shortages.join("; ")}.`);
+}
+
+/** Gives the restored database its temporary name, under which its dump then creates it. */
+async function renameForCopy(copy: Container, database: string): Promise<Pick<Replacement, "staging" | "aside">> {
+  const time = new Date().toISOString().replaceAll(/\D/g, "").slice(0, 14);
+  const findCron = "select from pg_extension where extname = 'pg_cron'";
+  const { rowCount: hasCron } = await withConnection(copy, (client) => client.query(findCron), database);
+  // pg_cron can only be created in `cron.database_name`, and in a database of this name.
+  const staging = hasCron ? "contrib_regression" : `restoring_${time}`;
+  await withConnection(copy, (client) =>
+    client.query(`alter database ${pg.escapeIdentifier(database)} rename to ${staging}`),
+  );
+  return { staging, aside: `${database.slice(0, 40)}_until_${time}` };
 }
 
 function refuseUnsupported(plan: ClusterPlan, database: string): void {
@@ -152,7 +181,7 @@ async function startRestoredServer(
 }
 
 /** Describes what a failed copy has left. Waits for a primary, because a failover may have caused the failure. */
-async function describeState(plan: ClusterPlan, database: string, aside: string): Promise<string> {
+async function describeState(plan: ClusterPlan, names: Replacement): Promise<string> {
   const patroni = new Patroni(plan, clientScope(plan));
   try {
     const primary = await until(() => patroni.primary(), {
@@ -161,11 +190,10 @@ async function describeState(plan: ClusterPlan, database: string, aside: string)
       onTimeout: () => new Error("there is no primary"),
     });
     const container = patroni.container(primary);
-    const query = "select datname as name, datconnlimit = 0 as closed from pg_database";
+    const query = 'select datname as name, datconnlimit as limit, datallowconn as "allowsConnections" from pg_database';
     const { rows } = await withConnection(container, (client) => client.query<DatabaseState>(query));
-    return describeFailedCopy(rows, { database, aside }, container.commands.psql);
+    return describeFailedCopy(rows, names, container.commands.psql);
   } catch (error) {
-    const asideHint = aside && ` Its previous contents may be in the database ${aside}.`;
-    return `Database ${database} may be incomplete; that could not be checked: ${(error as Error).message}.${asideHint}`;
+    return `An incomplete copy may be left as the database ${names.staging}; that could not be checked: ${(error as Error).message}.`;
   }
 }

@@ -61,7 +61,7 @@ export async function compareSchemas(link: Link, update: Update): Promise<readon
 
 /** A replicated table. `hashes` is a subquery with the hash of each row. */
 export interface Table extends ChecksumItem {
-  readonly hashes: string;
+  readonly hashes: (where: string) => string;
 }
 
 /** Types that are hashed without the slow cast to text. Their hashes are the same in all versions, because hash partitioning needs that. */
@@ -70,6 +70,7 @@ const directlyHashedTypes = "'{int2,int4,int8,bool,date,timestamp,timestamptz,uu
 /** Lists the published tables. Columns are ordered by name, because inherited columns may have another order in a copy. */
 export async function readPublishedTables(tools: ClientTools, snapshot: string): Promise<readonly Table[]> {
   const query = `select relation::text as name, coalesce(pg_table_size(relation), 0) as size, ${searchPathQuery} as path,
+      coalesce(pg_relation_size(relation), 0) / 8192 as pages,
       (select string_agg(quote_ident(attname) || case when atttypid = any(${directlyHashedTypes}) then '' else '::pg_catalog.text collate pg_catalog."C"' end,
           ', ' order by attname) from pg_attribute
         where attrelid = relation and attnum > 0 and not attisdropped) as columns
@@ -83,8 +84,8 @@ export async function readPublishedTables(tools: ClientTools, snapshot: string):
     const hashes = `(select pg_catalog.hashint8extended(pg_catalog.hash_record_extended(row(${columns ?? ""}), 0), 0) as hash from only ${table.name}`;
     return {
       ...table,
-      hashes: `${hashes} offset 0) hashes`,
-      query: `select pg_catalog.count(*), pg_catalog.sum(hash) from ${hashes}) hashes`,
+      hashes: (where: string) => `${hashes} ${where} offset 0) hashes`,
+      query: (where: string) => `select pg_catalog.count(*), pg_catalog.sum(hash) from ${hashes} ${where}) hashes`,
     };
   });
 }
@@ -95,16 +96,19 @@ export const findUnequalTables = (tables: readonly Table[], one: Checksums, othe
 /** Changes a table's query to return one checksum for each of 65,536 buckets of rows: `bucket:sum`, separated by spaces. */
 const withBuckets = (table: Table): Table => ({
   ...table,
-  query: `select 0, pg_catalog.string_agg(pg_catalog.concat(part, ':', sum), ' ')
-    from (select pg_catalog.int8and(hash, 65535) as part, pg_catalog.sum(hash) as sum from ${table.hashes} group by 1) parts`,
+  merge: (one, other) => [...addBuckets(one, other, 1n)].join(" "),
+  query: (where) => `select 0, pg_catalog.string_agg(pg_catalog.concat(part, ':', sum), ' ')
+    from (select pg_catalog.int8and(hash, 65535) as part, pg_catalog.sum(hash) as sum from ${table.hashes(where)} group by 1) parts`,
 });
 
 /** Returns `bucket:difference` for each bucket whose checksums differ between the two sides. */
-export function bucketDifferences(one: string, other: string): ReadonlySet<string> {
+export const bucketDifferences = (one: string, other: string): ReadonlySet<string> => addBuckets(one, other, -1n);
+
+function addBuckets(one: string, other: string, factor: bigint): ReadonlySet<string> {
   const sums = new Map<string, bigint>();
   for (const [buckets, sign] of [
     [one, 1n],
-    [other, -1n],
+    [other, factor],
   ] as const) {
     for (const [, bucket, sum] of buckets.matchAll(/(\d+):(-?\d+)/g))
       sums.set(bucket!, (sums.get(bucket!) ?? 0n) + sign * BigInt(sum!));

@@ -1,8 +1,10 @@
 import pg from "pg";
 import { upgradeRole } from "../../cluster/config/patroni.ts";
 import { type ClientTools, sharedDir, withProgressPolling } from "../../replication/clientTools.ts";
+import { watchDump } from "../../replication/dumpProgress.ts";
 import { restoreInOrder } from "../../replication/restoreInOrder.ts";
-import { formatBytes } from "../../util/units.ts";
+import { withThrottle } from "../../replication/throttle.ts";
+import { startMeter } from "../../util/meter.ts";
 import { type DatabasePair, extensionTables, syncTables } from "./unreplicatedData.ts";
 
 /** Appended to a connection service's name, to log in as the upgrade's superuser. */
@@ -26,8 +28,7 @@ export async function dump(
     `select '--exclude-table-data=' || relation from (${extensionTables}) tables`,
     database,
   );
-  const readSize = async () =>
-    `${formatBytes(Number.parseInt(await tools.run(`du -sb ${sharedDir}/dump`), 10))} compressed`;
+  const readSize = watchDump(tools.container, `${sharedDir}/dump`, (sql) => from.rows(sql, database));
   const jobs = await tools.parallelJobCount();
   await using sourceTools = await tools.withProgramsOf((await from.container.inspect())!.Config.Image);
   await withProgressPolling(readSize, update, () =>
@@ -54,17 +55,21 @@ ${restoreInOrder(`${pgRestore} --role=postgres -d "service=target${asUpgrader}"`
 
 /** Creates the dumped database on the target, with its locale, objects, owners and privileges. */
 export async function restore(pair: DatabasePair, tools: ClientTools, update: Update): Promise<void> {
-  const { to, database } = pair;
+  const { from, to, database } = pair;
   await tools.run(`${pgRestore} --create -L /dev/null -d "service=target${asUpgrader} dbname=postgres"`);
   // The non-superuser that loads the rows would be subject to the database's connection limit.
   await to.rows(`alter database ${pg.escapeIdentifier(database)} connection limit -1`);
-  const size = "select pg_database_size($1)::float8";
-  const readSize = async () => formatBytes((await to.values<number>(size, "postgres", [database]))[0]!);
+  const sizeOn = async (server: typeof to) =>
+    (await server.values<number>("select pg_database_size($1)::float8", "postgres", [database]))[0]!;
+  const [total, describe] = [await sizeOn(from), startMeter()];
+  const readSize = async () => describe(await sizeOn(to), total);
   const jobs = await tools.parallelJobCount();
   await tools.run(restoreSchemaScript);
   await restoreExtensionOwners(pair);
   await syncTables(pair, tools, extensionTables);
-  await withProgressPolling(readSize, update, () => tools.run(restoreDataScript(jobs)));
+  await withProgressPolling(readSize, update, () =>
+    withThrottle(to.container, tools.container, () => tools.run(restoreDataScript(jobs))),
+  );
 }
 
 /** A dump omits the owners of extensions, and no statement changes them. They matter, because an owner may update or drop the extension. */

@@ -1,9 +1,11 @@
 import { imageOf } from "../../docker/buildImage.ts";
-import { engineOf } from "../../docker/clusterContainers.ts";
+import { containerOf, engineOf } from "../../docker/clusterContainers.ts";
+import { findDiskShortages } from "../../docker/diskNeeds.ts";
 import { distributeImage } from "../../docker/distributeImage.ts";
 import { Side } from "../../features/upgrade/sides.ts";
 import type { Declared } from "../../model/change.ts";
 import { containersWithRole } from "../../model/clusterPlan.ts";
+import { paths } from "../../model/paths.ts";
 import { formatDuration, type Progress } from "../../util/progress.ts";
 import { formatBytes } from "../../util/units.ts";
 import { readCdcSlots } from "./cdcClients.ts";
@@ -37,6 +39,14 @@ export async function forecast(
     obstacles: needs.flatMap(({ obstacles }) => obstacles),
     notes: [],
   };
+  const inFolders = plan.nodes
+    .filter(({ dataFolder }) => dataFolder)
+    .map(({ name, scope }) => {
+      const bytes = sizes.find((size) => size.scope === scope)!.data;
+      return { name, container: containerOf(plan, name), path: paths.dataVolume, bytes };
+    });
+  for (const shortage of await findDiskShortages(inFolders))
+    result.obstacles.push(`not enough disk space: ${shortage}`);
   const hasResources = result.obstacles.length === 0;
   for (const side of sides) {
     result.obstacles.push(...(await findObstacles(side)));

@@ -107,18 +107,19 @@ async function copyAndSubscribe(link: Link, tools: ClientTools, progress: Progre
     const snapshot = await createSlotWithSnapshot(tools, slotSession, slot, progress.note);
     await addRoles(from, to);
     const tables = await readPublishedTables(tools, snapshot);
+    const jobs = await tools.parallelJobCount();
     // In parallel, right away: a table that is rewritten or truncated later can no longer be read as of the snapshot.
     const [sourceSchema, sourceSums] = await progress.step(`Reading ${name}`, (update) =>
       Promise.all([
         readSchema(from, database, snapshot),
-        computeChecksums(tools, "source", snapshot, tables, 1),
+        computeChecksums(tools, "source", snapshot, tables, Math.ceil(jobs / 2)),
         dump(link, tools, update, snapshot),
       ]),
     );
     await slotSession.queryValue("select 1;"); // releases the snapshot, which holds back vacuum
     await progress.step(`Writing ${name}`, (update) => restore(link, tools, update));
     using snapshotSession = await tools.session("target");
-    const [targetSnapshot, jobs] = await Promise.all([exportSnapshot(snapshotSession), tools.parallelJobCount()]);
+    const targetSnapshot = await exportSnapshot(snapshotSession);
     const [targetSchema, targetSums] = await progress.step(`Comparing ${name}`, (update) =>
       Promise.all([
         readSchema(to, database),

@@ -57,4 +57,11 @@ test("jobs and subscriptions belong to the original: no restored copy runs them 
   await awaitMail(`${copy}-pg-1`);
   await awaitMail(`${cluster.name}-pg-1`);
   await cluster.run("destroy", "--stack", copy, "--yes", "--delete-data");
+
+  // A database that is restored in the original keeps its jobs, although pg_cron is tied to the database's name.
+  await cluster.sql("pg-1", "drop subscription s", "app");
+  await cluster.sql("pg-1", "select pg_create_restore_point('scheduled')");
+  await cluster.sql("pg-1", "select cron.unschedule('mail')", "app");
+  await cluster.run("restore", "--database", "app", "--to", "scheduled");
+  await awaitMail(`${cluster.name}-pg-1`);
 });

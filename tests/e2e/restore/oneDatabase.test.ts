@@ -72,6 +72,9 @@ test("a dropped database is reported, not recreated, and comes back with its las
   await sql(
     "shop",
     "select lo_from_bytea(4711, 'kept')",
+    "create table large as select id, md5(id::text) from generate_series(1, 200000) id",
+    "create table part (id int primary key references item) partition by range (id); create table rest partition of part default",
+    "create materialized view counted as select count(*) from large; create unique index on counted (count)",
     "insert into item values (1001)",
     "\\c postgres",
     "drop database shop",
@@ -87,13 +90,14 @@ test("a dropped database is reported, not recreated, and comes back with its las
   await cluster.paste(restore!);
   const restored = [
     "select count(*), max(twice) from item",
+    "table counted",
     "show timezone",
     "select encode(lo_get(4711), 'escape')",
     "select 'a' < 'B'",
     "select pg_get_indexdef('absolute'::regclass, 1, false)",
   ];
   expect(await sql("shop", ...restored, "alter table item add name text")).toBe(
-    "1001|2002\nAsia/Tokyo\nkept\nt\npg_catalog.abs(id)",
+    "1001|2002\n200000\nAsia/Tokyo\nkept\nt\npg_catalog.abs(id)",
   );
   expect(await sql("app", "table later")).toBe("1");
   await cluster.up();
@@ -134,15 +138,18 @@ test("an interrupted restore leaves the current database as it was; after a fail
   await cluster.sql("pg-1", "alter role postgres set test.wait = 8");
   const before = (await names()).toSorted();
   const isCopying = async () =>
-    (await cluster.sql("pg-1", "select from pg_stat_activity where wait_event = 'PgSleep' and datname = 'synapse'"))
-      .length > 0;
+    (await cluster.sql("pg-1", "select from pg_stat_activity where wait_event = 'PgSleep'")).length > 0;
   const during = (act: (group: number) => unknown) => {
     const onCopy = (group: number) =>
       vi.waitUntil(isCopying, { timeout: 60_000, interval: 500 }).then(() => act(group));
     return cluster.disturb("copying synapse", onCopy, "restore", "--database", "synapse", "--to", moment);
   };
 
-  expect((await during((group) => process.kill(-group, "SIGINT"))).exitCode).toBe(130);
+  const readAndInterrupt = async (group: number) => {
+    expect(await cluster.sql("pg-1", "table event", "synapse")).toEqual([{ id: 1 }, { id: 3 }]);
+    process.kill(-group, "SIGINT");
+  };
+  expect((await during(readAndInterrupt)).exitCode).toBe(130);
   await expect.poll(async () => (await names()).toSorted(), { timeout: 60_000 }).toEqual(before);
   expect(await sql("synapse", "table event")).toBe("1\n3");
 

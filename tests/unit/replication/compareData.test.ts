@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { findUnequalTables } from "../../../src/operations/upgrade/compare.ts";
-import { type Checksums, compareChecksums } from "../../../src/replication/compareData.ts";
+import { type Checksums, compareChecksums, inRanges } from "../../../src/replication/compareData.ts";
 
 const sums = (edited: string, short: number): Checksums =>
   new Map([
@@ -25,6 +25,15 @@ test("a comparison finds a table with changed values and one with a missing row"
 });
 
 test("an upgrade finds the same tables", () => {
-  const tables = [...source.keys()].map((name) => ({ name, size: 0, query: "", path: "", hashes: "" }));
+  const tables = [...source.keys()].map((name) => ({ name, size: 0, query: () => "", path: "", hashes: () => "" }));
   expect(findUnequalTables(tables, source, target).map(({ name }) => name)).toEqual(["edited", "short"]);
+});
+
+test("the ranges of a large table cover every page once, also on a side that has more pages", () => {
+  const table = { name: "large", size: 200e6, pages: 100, path: "", query: (where: string) => where };
+  const bounds = inRanges(table).map(({ query }) =>
+    [...query("").matchAll(/(>=|<)\) '\((\d+)/g)].map(([, is, page]) => `${is}${page}`),
+  );
+  expect(bounds).toEqual([[">=0", "<33"], [">=33", "<66"], [">=66"]]);
+  expect(inRanges({ ...table, pages: 0 })).toHaveLength(1);
 });

@@ -33,7 +33,7 @@ test("a locale means byte order or a language, whatever its notation", () => {
 });
 
 test("small tables are compared together, large ones alone", () => {
-  const item = (name: string, size: number) => ({ name, size, query: "", path: "" });
+  const item = (name: string, size: number) => ({ name, size, query: () => "", path: "" });
   const batches = inBatches([item("huge", 1e9), item("a", 15e6), item("b", 4e6), item("c", 4e6)]);
   expect(batches.map((batch) => batch.map(({ name }) => name))).toEqual([["huge"], ["a", "b"], ["c"]]);
   expect(inBatches(Array.from({ length: 500 }, () => item("t", 0))).map(({ length }) => length)).toEqual([
