@@ -233,6 +233,19 @@ export interface ClusterArgs {
     readonly differential?: string;
     /** Retention in days: how far back point-in-time recovery is possible. Allowed: 1 to 9999. Default: `7`. */
     readonly days?: number;
+    /** How much WAL the primary keeps while archiving fails. Beyond this size, the queue is dropped, and point-in-time recovery has a gap until the next backup. A declared size must fit on each node's disk. Allowed: 64MB or more, in whole megabytes: 100GB. Default: derived from the disk. */
+    readonly maxQueue?: string;
+    /** Parallel processes for WAL archiving, backups and restore tests. Allowed: a whole number from 1 to 64. Default: a quarter of the host's cores. */
+    readonly processes?: number;
+    /** When and where backups are restored, to test them. */
+    readonly restoreTest?: {
+      /** Schedule of restore tests. The first backup, and one that is taken with the `backup` command, are always tested. Allowed: a time in UTC, daily or on one weekday: "02:00", sunday 02:00. Default: after every backup. */
+      readonly schedule?: string;
+      /** Folder on the Docker host for the restored copy, which is as large as the database. Allowed: an absolute path on the Docker host: /srv/backups. Default: a Docker volume. */
+      readonly folder?: string;
+      /** The host that runs the restore tests. Requires `folder`. Allowed: the name of one of `hosts`. Default: `backups.host`. */
+      readonly host?: string;
+    };
   };
   /** Passphrase that encrypts the backups and the WAL archive. Keep a copy elsewhere: a restore needs it. Default: no encryption. */
   readonly backupPassphrase?: pulumi.Input<string>;

@@ -1,7 +1,7 @@
 import type * as docker from "@pulumi/docker";
 import type * as pulumi from "@pulumi/pulumi";
 import { stopTimeoutSeconds } from "../src/docker/timeLimits.ts";
-import type { ClusterPlan, ContainerPlan, NodePlan } from "../src/model/clusterPlan.ts";
+import { bindMountsOf, type ClusterPlan, type ContainerPlan, type NodePlan } from "../src/model/clusterPlan.ts";
 import { cpuPeriodMicroseconds } from "../src/model/clusterSpec.ts";
 import { labels } from "../src/model/labels.ts";
 import { internalHostName, paths } from "../src/model/paths.ts";
@@ -104,12 +104,13 @@ export function containerArgs(inputs: CommonInputs, planned: ContainerPlan): doc
   };
 }
 
-function volumeMounts({ volumes }: CommonInputs, { name, role, keeps, folder, installs }: ContainerPlan) {
+function volumeMounts({ volumes }: CommonInputs, planned: ContainerPlan) {
+  const { name, role, keeps, installs } = planned;
   return [
     { volumeName: volumes.config.name, containerPath: paths.config, readOnly: !installs },
     ...(installs ? [{ hostPath: installs.host, containerPath: installs.path, readOnly: true }] : []),
     ...(role === "node" || role === "arbiter" ? [{ volumeName: volumes.alive.name, containerPath: paths.alive }] : []),
     ...(keeps ? [{ volumeName: volumes.own[name]!.name, containerPath: keeps.path }] : []),
-    ...(folder ? [{ hostPath: folder.host, containerPath: folder.path }] : []),
+    ...bindMountsOf([planned]).map(({ host, path }) => ({ hostPath: host, containerPath: path })),
   ];
 }

@@ -210,6 +210,22 @@ groups:
           summary: "{{ $labels.cluster }}: WAL archiving is {{ $value | humanizeDuration }} behind: newer changes cannot be restored from the backups"
           description: "for details and a remedy: npm run status -- --stack {{ $labels.cluster }}"
           runbook_url: '{{ or $externalLabels.postgres_cluster_docs "docs/" }}runbooks/alerts.md#postgresarchivewaits'
+      - alert: PostgresArchiveQueueFills
+        expr: postgres_cluster_archive_queue_ratio > 0.5
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.cluster }}: the WAL that waits to be archived has reached {{ $value | humanizePercentage }} of its limit; at 100 %, it is dropped, and point-in-time recovery gets a gap"
+          description: "if archiving fails, the node's log says why: npm run logs -- --stack {{ $labels.cluster }} {{ $labels.instance }}. If it is only slow, raise `backups.processes`"
+          runbook_url: '{{ or $externalLabels.postgres_cluster_docs "docs/" }}runbooks/alerts.md#postgresarchivequeuefills'
+      - alert: PostgresArchiveGap
+        expr: postgres_cluster_archive_gap > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.cluster }}: the WAL archive of {{ $labels.stanza }} has a gap: later changes cannot be restored until the next backup has finished"
+          description: "for details and a remedy: npm run status -- --stack {{ $labels.cluster }}"
+          runbook_url: '{{ or $externalLabels.postgres_cluster_docs "docs/" }}runbooks/alerts.md#postgresarchivegap'
       - alert: PostgresBackupFails
         expr: postgres_cluster_backup_failures > 2
         labels:

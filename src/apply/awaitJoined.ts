@@ -1,4 +1,4 @@
-import { readCloneProgress } from "../cluster/nodes/awaitMembers.ts";
+import { countClones, readCloneProgress, withoutRate } from "../cluster/nodes/awaitMembers.ts";
 import { membersSeenBy } from "../cluster/nodes/switchover.ts";
 import { awaitSlotsOnStandby } from "../cluster/nodes/syncedSlots.ts";
 import { findPingError } from "../docker/clusterContainers.ts";
@@ -6,13 +6,14 @@ import { Container } from "../docker/container.ts";
 import { engineAt } from "../docker/engine.ts";
 import { describeContainerFailure } from "../docker/logErrors.ts";
 import { isRunningPrimary, requestPatroni } from "../postgres/patroni.ts";
+import { RecoveryWatch } from "../postgres/recoveryWatch.ts";
 import { isDataLossAllowed } from "../pulumi/programVariables.ts";
 import { requireEnv } from "../util/environment.ts";
 import { say } from "../util/progress.ts";
 import { until } from "../util/until.ts";
 import { UserError } from "../util/userError.ts";
 
-/** A node counts as stuck after this long without a change of state. */
+/** A node counts as stuck after this long without progress. */
 const joinTimeoutMs = 300_000;
 
 /**
@@ -34,10 +35,14 @@ export async function awaitJoined(): Promise<void> {
   );
   if (!remainingInfo.some((info) => info?.State.Running)) return;
   let state = "";
+  const recovery = new RecoveryWatch();
+  const failIfRecloned = countClones();
   const outcome = await until(
     async () => {
+      await recovery.poll([container]);
       const response = await requestPatroni(container, "GET", "/patroni");
       const status = response && JSON.parse(response.body);
+      failIfRecloned({ name: node, state: status?.state });
       const cloneProgress = status?.state === "creating replica" ? await readCloneProgress(container) : undefined;
       const current = status
         ? [status.role, cloneProgress ?? status.replication_state ?? status.state].join(", ")
@@ -54,7 +59,7 @@ export async function awaitJoined(): Promise<void> {
     {
       timeout: joinTimeoutMs,
       interval: 200,
-      progress: () => state,
+      progress: () => `${withoutRate(state)} ${recovery.progress}`,
       onTimeout: async () =>
         new UserError(
           `${node} has a new container, but has not rejoined the cluster: ${state}.\n${await describeContainerFailure(container)}`,

@@ -17,7 +17,7 @@ import { JobContainer } from "../docker/job.ts";
 import { refuseEmptyDatabase } from "../features/backups/refuseEmptyDatabase.ts";
 import { installerConfig } from "../features/serverCertificate/feature.ts";
 import { refuseUnusableCertificate } from "../features/serverCertificate/preflight.ts";
-import type { ContainerPlan, NodePlan } from "../model/clusterPlan.ts";
+import { bindMountsOf, type ContainerPlan, type NodePlan } from "../model/clusterPlan.ts";
 import type { HostSpec } from "../model/clusterSpec.ts";
 import { paths } from "../model/paths.ts";
 import { environmentName, futureScopesKey } from "../plan/recordedSpec.ts";
@@ -45,7 +45,7 @@ export async function provideFiles(): Promise<void> {
   const nodes = containers.filter(isNode);
   const files = declaredFiles(allNodes);
   const image = requireEnv("IMAGE");
-  for (const { folder } of containers) if (folder) await prepareBindMount(folder, stack, image);
+  for (const folder of bindMountsOf(containers)) await prepareBindMount(folder, stack, image);
   const { folder, keeps } = containers.find(({ role }) => role === "backup") ?? {};
   const repository = keeps ? process.env[environmentName("backup/pgbackrest.conf")] : undefined;
   await using job = await JobContainer.start({

@@ -83,7 +83,7 @@ function describeRecovery({ plan, containers, backups }: Evidence, findings: rea
   const stopped = "no backups are taken and no WAL is archived, so point-in-time recovery does not cover new commits";
   if (state === "unknown") return `While host ${containerPlanOf(plan, "backup").host} is down, ${stopped}`;
   if (state !== "running") return `Without the backup container, ${stopped}`;
-  if ("noAnswer" in backups) return recoveryUnknown;
+  if ("noAnswer" in backups || backups.some(({ isScanning }) => isScanning)) return recoveryUnknown;
   const fault = findings.find(({ ok, check }) => !ok && (check === "backup" || check === "archive"));
   if (fault) return `Backups and point-in-time recovery are affected: ${headlineOf(fault)}`;
   const { restorableSince, fault: lastError } = backups.find(({ scope }) => scope === clientScope(plan).name)!;

@@ -64,6 +64,8 @@ export interface ContainerPlan {
     readonly path: string;
     readonly parts: readonly string[];
   };
+  /** A bind mount for large temporary files. */
+  readonly scratch?: ContainerPlan["folder"];
   /**
    * Set on a container that runs as root, to read the Docker host's folder `host`, mounted at `path`, and to write `file` in
    * the config volume.
@@ -202,3 +204,9 @@ export interface Listener {
   /** By node: the hosts of the other site, whose proxies use that node only if their own site has none with the role. */
   readonly remoteHosts?: Readonly<Record<string, readonly string[]>>;
 }
+
+/** The folders of the host that these containers write to. */
+export const bindMountsOf = (
+  containers: readonly Pick<ContainerPlan, "folder" | "scratch">[],
+): NonNullable<ContainerPlan["folder"]>[] =>
+  containers.flatMap(({ folder = [], scratch = [] }) => [folder, scratch].flat());

@@ -269,6 +269,19 @@ const warnings: Rules = {
     above: limits.archive,
     says: "WAL archiving is {value} behind: newer changes cannot be restored from the backups",
   },
+  PostgresArchiveQueueFills: {
+    check: "archive",
+    metric: "archive_queue_ratio",
+    above: 0.5,
+    says: "the WAL that waits to be archived has reached {value} of its limit; at 100 %, it is dropped, and point-in-time recovery gets a gap",
+    remedy: "if archiving fails, the node's log says why: {log}. If it is only slow, raise `backups.processes`",
+  },
+  PostgresArchiveGap: {
+    check: "archive",
+    expression: `${prefix}archive_gap`,
+    above: 0,
+    says: "the WAL archive of {stanza} has a gap: later changes cannot be restored until the next backup has finished",
+  },
   PostgresBackupFails: {
     check: "backup",
     expression: `${prefix}backup_failures`,

@@ -9,6 +9,7 @@ import { groupBySite, hasTwoSites } from "../model/sites.ts";
 import { until } from "../util/until.ts";
 import { UserError } from "../util/userError.ts";
 import { type Connections, psqlSession } from "./connections.ts";
+import { RecoveryWatch } from "./recoveryWatch.ts";
 
 /** A member as Patroni describes it (`GET /cluster`). */
 export interface Member {
@@ -163,6 +164,7 @@ export class Patroni {
    */
   async awaitStreaming({ timeout, nodes, interrupted, explain }: AwaitStreamingOptions): Promise<string> {
     let behind: readonly Pick<Member, "name" | "state">[] = [];
+    const recovery = new RecoveryWatch();
     return until(
       async () => {
         interrupted?.throwIfAborted();
@@ -175,9 +177,18 @@ export class Patroni {
             const { state = "unreachable" } = members.find((each) => each.name === name) ?? {};
             return { name, state: state === "streaming" ? "not yet streaming from the primary" : state };
           });
+        const recovering = behind.filter(
+          ({ name, state }) => state !== "unreachable" && this.scope.nodes.includes(name),
+        );
+        await recovery.poll(recovering.map(({ name }) => this.container(name)));
         return behind.length === 0 ? leader : undefined;
       },
-      { timeout, interval: 100, progress: () => JSON.stringify(behind), onTimeout: () => explain(behind) },
+      {
+        timeout,
+        interval: 100,
+        progress: () => JSON.stringify([behind, recovery.progress]),
+        onTimeout: () => explain(behind),
+      },
     );
   }
 

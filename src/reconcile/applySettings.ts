@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { parse } from "yaml";
+import { derivedParameters } from "../cluster/config/settings.ts";
 import {
   readSettingValues,
   type ValidationTarget,
@@ -12,7 +13,7 @@ import { parseOnce } from "../observe/evidence.ts";
 import { keepSettings } from "../plan/settings.ts";
 import type { Connections } from "../postgres/connections.ts";
 import { readSettings, writeSettings } from "../postgres/dynamicConfiguration.ts";
-import type { Patroni } from "../postgres/patroni.ts";
+import { isRunningPrimary, isServing, type Patroni } from "../postgres/patroni.ts";
 import { requirePrimary } from "../postgres/readings.ts";
 import { say } from "../util/progress.ts";
 import { until } from "../util/until.ts";
@@ -46,7 +47,9 @@ export async function applySettings(
     return;
   const { parameters } = declared.postgresql;
   // A parameter that is no longer declared returns to its default, which may need a restart, too.
-  const names = Object.keys({ ...current.postgresql?.parameters, ...parameters });
+  const names = Object.keys({ ...current.postgresql?.parameters, ...parameters }).filter(
+    (name) => name in parameters || !derivedParameters.includes(name),
+  );
   const expected = await validateSettings({ ...patroniDefaults, ...parameters }, trial, [...names, ...standbyLimits]);
   await refuseFewerThanPrepared(patroni, connections, expected);
   for (const limits of await planLimitSteps(patroni, connections, expected, parameters, trial)) {
@@ -59,6 +62,16 @@ export async function applySettings(
     await awaitReloaded(patroni, connections, plan.files, new Map([...expected, ...Object.entries(limits)]));
     await restartPending(patroni, connections);
   }
+}
+
+/** Applies `max_slot_wal_keep_size` before all nodes stream: a standby may be unable to catch up within the previous limit. */
+export async function applySlotLimit(patroni: Patroni): Promise<void> {
+  const members = (await patroni.members()) ?? [];
+  if (!members.some(isRunningPrimary) || members.filter(isServing).length >= patroni.scope.nodes.length) return;
+  const { max_slot_wal_keep_size = null } = parse(patroni.scope.settings).postgresql.parameters;
+  // Patroni writes nothing if the value is the same. If this request fails, `applySettings` writes the value.
+  for (const site of patroni.sites())
+    await site.requestAny("PATCH", "/config", { postgresql: { parameters: { max_slot_wal_keep_size } } });
 }
 
 const noPrimaryRemedy = "run `up` again; new settings are only written after they were checked on the primary";

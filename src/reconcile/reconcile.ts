@@ -21,7 +21,7 @@ import { reconcilePrimary } from "../runtime/reconcilePrimary.ts";
 import { say } from "../util/progress.ts";
 import { until } from "../util/until.ts";
 import { UserError } from "../util/userError.ts";
-import { applySettings } from "./applySettings.ts";
+import { applySettings, applySlotLimit } from "./applySettings.ts";
 
 /**
  * Applies the declared settings, roles and databases to every Patroni cluster of the stack, then verifies replication.
@@ -40,6 +40,7 @@ export async function reconcileCluster(
   await Promise.all(
     plan.scopes.map(async (scope) => {
       const patroni = new Patroni(plan, scope);
+      await applySlotLimit(patroni);
       const primary = await awaitMembers(plan, patroni).catch((error) =>
         rethrowWithDiagnosis(error, fullPlan, connections),
       );

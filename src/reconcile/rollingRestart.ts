@@ -3,6 +3,7 @@ import { describeContainerFailure } from "../docker/logErrors.ts";
 import { standbyLimits } from "../model/keys/parameters.ts";
 import type { Connections } from "../postgres/connections.ts";
 import { isServing, type Member, type Patroni, pendingChanges } from "../postgres/patroni.ts";
+import { RecoveryWatch } from "../postgres/recoveryWatch.ts";
 import { commandName } from "../util/commandLine.ts";
 import { say } from "../util/progress.ts";
 import { until } from "../util/until.ts";
@@ -71,9 +72,11 @@ async function restart(patroni: Patroni, member: Member): Promise<void> {
     );
   }
   let state: string | undefined;
+  const recovery = new RecoveryWatch();
   await until(
     async () => {
       const latest = await readMember();
+      if (!latest || !isServing(latest)) await recovery.poll([patroni.container(node)]);
       state = latest?.pending_restart
         ? `${latest.state}, and still needs a restart for ${pendingChanges(latest).join(", ")}`
         : latest?.state;
@@ -81,7 +84,7 @@ async function restart(patroni: Patroni, member: Member): Promise<void> {
     },
     {
       timeout: timeoutMs,
-      progress: () => state,
+      progress: () => `${state} ${recovery.progress}`,
       onTimeout: async () =>
         new UserError(`${node} has not become ready after its restart: ${state}\n${await readLogErrors()}`),
     },

@@ -75,7 +75,7 @@ class BaseBackup(Case):
             clone.record_failure(Failure("refused"))
             with mock.patch("time.monotonic", side_effect=[0, 999]):
                 clone.back_off()
-            waits.append(read_text(clone.PROGRESS))
+            waits.append(read_text(clone.NODE_PROGRESS))
         self.assertEqual(waits, [f"refused; tries again after {each} s" for each in (1, 2, 4, 8, 16, 32, 60, 60)])
 
 

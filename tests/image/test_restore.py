@@ -7,6 +7,7 @@ import unittest
 from typing import Any
 from unittest import mock
 
+import archived_wal
 import restore
 from programs import Failure
 from wal import SEGMENT, Commit, Timeline, as_lsn, file_name
@@ -31,7 +32,7 @@ def at(second: int) -> list[str]:
 
 class Case(unittest.TestCase):
     def setUp(self) -> None:
-        self.archive = mock.MagicMock(last_commit=LAST.get, newest_at=7000, end=lambda each: LAST[each].position)
+        self.archive = mock.MagicMock(last_commit=LAST.get, newest_at=7000, end=lambda each, *_: LAST[each].position)
         self.archive.configure_mock(timelines=lambda: TIMELINES, active_timelines=lambda each: each)
         self.archive.__enter__.return_value = self.archive
         self.pgbackrest, self.stop = mock.Mock(), mock.Mock()
@@ -87,8 +88,9 @@ class DroppedDatabase(Case):
         listed = json.dumps([{"backup": [{"database-ref": [{"oid": 16400, "name": "shop"}]}]}])
         drops = {file_name(2, 20): ("0/14000100", 16400), file_name(2, 22): ("0/16000100", 16999)}
         record = "rmgr: Database, prev {}, desc: DROP dir 1663/{}"
-        self.archive.records = lambda file, _: [record.format(*drops[file])] if file in drops else []
-        self.archive.local_path = lambda file: f"/nonexistent/{file}"
+        self.archive.search = lambda files, *_: [
+            (each, [record.format(*drops[each])]) for each in reversed(files) if each in drops
+        ]
         with mock.patch.object(restore, "pgbackrest", return_value=listed):
             return restore.find_drop(self.archive, TIMELINES, BACKUPS, name, lambda _: None, oid)
 
@@ -103,10 +105,10 @@ class DroppedDatabase(Case):
 
 
 class Files(Case):
-    def test_a_failed_restore_leaves_none(self) -> None:
-        def fail(_stanza: str, data: str, *_: object) -> None:
+    def test_a_restore_that_runs_out_of_space_leaves_none(self) -> None:
+        def fail(_stanza: str, data: str, *_: object, **__: object) -> None:
             os.makedirs(restore.staged_data(data))
-            raise Failure("the disk is full")
+            raise restore.NoDiskSpace(0, 10, 9)
 
         self.pgbackrest.side_effect = fail
         with tempfile.TemporaryDirectory() as volume:
@@ -121,3 +123,27 @@ class Files(Case):
             restore.queue_new_timeline(data)
             ready = sorted(os.listdir(f"{data}/pg_wal/archive_status"))
         self.assertEqual(ready, ["00000002.history.ready", f"{file_name(2, 5)}.ready"])
+
+
+class Search(unittest.TestCase):
+    """The archive has 200 files, with the restore point `early` in the tenth."""
+
+    def setUp(self) -> None:
+        files = {f"17-1/{file_name(1, number)}-hash.zst": {"time": number} for number in range(1, 201)}
+        self.enterContext(
+            mock.patch.multiple(archived_wal, raw_info=str, archived_files=lambda _: files, execute=self.dump, CORES=2)
+        )
+        self.archive = self.enterContext(archived_wal.Archive("shop"))
+        self.read = self.enterContext(mock.patch.object(self.archive, "read"))
+        self.read.side_effect = lambda _path, _command, into: open(into, "w").close()
+
+    def dump(self, _program: str, _kind: str, file: str, *_: str, **__: object) -> mock.Mock:
+        self.assertLessEqual(len(os.listdir(os.path.dirname(file))), 5)
+        return mock.Mock(stdout="lsn: 0/A000028, desc: RESTORE_POINT early" if file.endswith(file_name(1, 10)) else "")
+
+    def test_finds_an_old_restore_point_and_keeps_few_files_at_a_time(self) -> None:
+        self.assertEqual(self.archive.find_restore_point("early", 0, lambda _: None), (1, 10 * SEGMENT + 40))
+
+    def test_ends_at_the_named_backup(self) -> None:
+        self.assertIsNone(self.archive.find_restore_point("early", 151 * SEGMENT, lambda _: None))
+        self.assertEqual(self.read.call_count, 50)

@@ -49,6 +49,7 @@ export const features: Readonly<Record<string, readonly string[]>> = {
     ...src("cluster/pki/**", "features/serverCertificate/**", "image/server_certificate/**", "operations/rotate.ts"),
   ],
   sites: [...elections, ...src("features/sites/**", "model/sites.ts"), "docs/how-to/disaster-recovery.md"],
+  size: [...backups, ...src("image/node/**", "replication/**", "postgres/recoveryWatch.ts")],
   slots: src("features/cdc/**", "image/*/slot_*.py"),
   takeover: ["src/compat/**", "components/**"],
   tuning: src("features/tuning/**", "health/top/**", "health/page/**", "cli/{top,open}.ts"),

@@ -40,6 +40,9 @@ const timing = {
   member_slots_ttl: 604_800,
 };
 
+/** Unless these are declared, each node derives them from its disk: see image/node/machine_limits.py. */
+export const derivedParameters = ["max_slot_wal_keep_size", "max_wal_size"];
+
 /** Deliberately few: PostgreSQL's own defaults apply to the rest. */
 export const defaultParameters: Readonly<Record<string, string>> = {
   // Always on, so that backups can be enabled and disabled without a restart.
@@ -53,8 +56,6 @@ export const defaultParameters: Readonly<Record<string, string>> = {
   log_line_prefix: "%m [%p] %q%u@%d/%a ",
   max_connections: "100",
   max_replication_slots: "20",
-  // A dead standby must not fill the primary's disk. A standby that falls further behind is re-cloned.
-  max_slot_wal_keep_size: "4GB",
   // A long query on a standby holds up replay for at most this long. A failover does not wait for it.
   max_standby_streaming_delay: "30s",
   max_wal_senders: "20",

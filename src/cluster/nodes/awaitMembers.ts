@@ -15,6 +15,7 @@ import {
   type Patroni,
   recloneCommand,
 } from "../../postgres/patroni.ts";
+import { RecoveryWatch } from "../../postgres/recoveryWatch.ts";
 import { say } from "../../util/progress.ts";
 import { formatBytes } from "../../util/units.ts";
 import { until } from "../../util/until.ts";
@@ -41,17 +42,20 @@ export async function awaitMembers(plan: ClusterPlan, patroni: Patroni): Promise
     if (statusLines.get(node) !== line) say(line);
     statusLines.set(node, line);
     // A failing clone's error may differ on each attempt, for example by a pid; that must not count as progress.
-    seenLines.add(line.replace(/: .*; tries again after (\d+ s)$/s, ": $1"));
+    seenLines.add(withoutRate(line).replace(/: .*; tries again after (\d+ s)$/s, ": $1"));
   };
   /** The nodes that do not stream from the primary yet, and the lowest value so far of their largest lag. */
   let behind: readonly string[] = [];
   let smallestLagBytes = Number.POSITIVE_INFINITY;
+  const recovery = new RecoveryWatch();
+  const failIfRecloned = countClones();
   return until(
     async () => {
       const members = (await patroni.members()) ?? [];
       const primary = members.find((each) => isRunningPrimary(each) && patroni.scope.nodes.includes(each.name));
       for (const member of members) {
         const { name, state, tags } = member;
+        failIfRecloned(member);
         if (state === "creating replica") {
           const progress = await readCloneProgress(patroni.container(name));
           // An error that was already there at the first poll may have been fixed since.
@@ -72,6 +76,8 @@ export async function awaitMembers(plan: ClusterPlan, patroni: Patroni): Promise
       const missing = patroni.scope.nodes.filter(
         (node) => !members.some((each) => each.name === node && isServing(each)),
       );
+      const lagging = primary === undefined ? patroni.scope.nodes : missing.length > 0 ? missing : behind;
+      await recovery.poll(lagging.map((node) => patroni.container(node)));
       if (primary === undefined) await switchFromRemovedNode(plan, patroni, members);
       if (primary === undefined || missing.length > 0) return undefined;
       // For a few seconds, Patroni may still list a node's previous container, and a standby may still stream from the
@@ -79,7 +85,10 @@ export async function awaitMembers(plan: ClusterPlan, patroni: Patroni): Promise
       const health = await Promise.all(patroni.scope.nodes.map((node) => patroni.request(node, "GET", "/health")));
       if (!health.every((answer) => answer?.status === 200)) return undefined;
       // Patroni lists a node as the leader before its promotion has ended. `/health` reports the server's own role.
-      if (JSON.parse(health[patroni.scope.nodes.indexOf(primary.name)]!.body).role === "replica") return undefined;
+      if (JSON.parse(health[patroni.scope.nodes.indexOf(primary.name)]!.body).role === "replica") {
+        behind = [primary.name];
+        return undefined;
+      }
       const streaming = await patroni.streamingStandbys(primary.name);
       behind = patroni.scope.nodes.filter((node) => node !== primary.name && !streaming.includes(node));
       const lags = members.map(({ name, lag }) => (behind.includes(name) && typeof lag === "number" ? lag : 0));
@@ -89,10 +98,27 @@ export async function awaitMembers(plan: ClusterPlan, patroni: Patroni): Promise
     {
       timeout: stallTimeoutMs,
       interval: 250,
-      progress: () => `${seenLines.size} ${smallestLagBytes}`,
+      progress: () => `${seenLines.size} ${smallestLagBytes} ${recovery.progress}`,
       onTimeout: () => explainStall(plan, patroni, statusLines, behind),
     },
   );
+}
+
+/** A clone that starts again has another rate at the same percentage. */
+export const withoutRate = (progress: string): string => progress.replace(/ % of .*/, " %");
+
+/** Returns a function that throws a UserError once a standby has needed another clone for the third time. */
+export function countClones(): (member: Pick<Member, "name" | "state">) => void {
+  const started = new Set<string>();
+  const clones = new Map<string, number>();
+  return ({ name, state }) => {
+    if (state === "starting" || state === "running") started.add(name);
+    if (state !== "creating replica" || !started.delete(name)) return;
+    clones.set(name, (clones.get(name) ?? 0) + 1);
+    if (clones.get(name)! < 3) return;
+    throw new UserError(`${name} is cloned again and again: the primary removes the WAL that it needs before it has caught up.
+What to do: free space on the primary's disk, or raise \`max_slot_wal_keep_size\` in \`parameters\`; then run \`up\` again.`);
+  };
 }
 
 /**

@@ -1,4 +1,3 @@
-import { isAbsolute } from "node:path";
 import * as v from "valibot";
 import { archiveSlot } from "../../cluster/config/settings.ts";
 import { backupPorts, describeAllowedHosts } from "../../model/addresses.ts";
@@ -8,30 +7,20 @@ import type { ClusterSpec } from "../../model/clusterSpec.ts";
 import { planContainer } from "../../model/containers.ts";
 import type { Feature } from "../../model/feature.ts";
 import type { Keys } from "../../model/keys/key.ts";
-import { booleanSchema, text, wholeNumber } from "../../model/keys/schemas.ts";
+import { formatNumber } from "../../model/keys/parameters.ts";
+import { booleanSchema, size, text, wholeNumber } from "../../model/keys/schemas.ts";
 import type { Section, Values } from "../../model/keys/section.ts";
 import { paths } from "../../model/paths.ts";
 import { defaultVersion, otherVersionOf, versionOf } from "../../model/postgres/versions.ts";
 import { commandName } from "../../util/commandLine.ts";
 import { renderArchiving, renderRepository, renderSchedule, renderSecrets, renderServers } from "./pgbackrest.ts";
+import { type RestoreTestSpec, readRestoreTest, restoreTestKeys, testerOf, withRestoreTests } from "./restoreTest.ts";
+import { folderSchema, hostSchema, scheduleSchema } from "./schemas.ts";
 
 const endpointSchema = v.pipe(
   v.string("is not text"),
   v.regex(/^[\w.-]+(:\d+)?$/, "is not a host name"),
   v.description("the server's name, without https://: s3.eu-central-1.amazonaws.com, minio.example.com:9000"),
-);
-
-const folderSchema = v.pipe(
-  v.string("is not text"),
-  v.check((folder) => isAbsolute(folder) && !/[:\n]/.test(folder), "is not an absolute path"),
-  v.description("an absolute path on the Docker host: /srv/backups"),
-);
-
-const weekdays = ["monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"];
-const scheduleSchema = v.pipe(
-  v.string("is not text"),
-  v.regex(new RegExp(`^(?:(?:${weekdays.join("|")}) )?(?:[01]\\d|2[0-3]):[0-5]\\d$`), "is not a time"),
-  v.description('a time in UTC, daily or on one weekday: "02:00", sunday 02:00'),
 );
 
 const s3 = {
@@ -73,7 +62,7 @@ export const keys = {
       },
       host: {
         text: "The host that runs the backup container, if the cluster has several `hosts`. Without `s3`, the repository is on that host too.",
-        schema: v.pipe(v.string("is not text"), v.description("the name of one of `hosts`")),
+        schema: hostSchema,
         otherwise: "the last of `hosts`",
       },
       folder: {
@@ -93,6 +82,17 @@ export const keys = {
         schema: wholeNumber(1, 9999, "1 to 9999"),
         default: 7,
       },
+      maxQueue: {
+        text: "How much WAL the primary keeps while archiving fails. Beyond this size, the queue is dropped, and point-in-time recovery has a gap until the next backup. A declared size must fit on each node's disk.",
+        schema: size(2 ** 26, 2 ** 50, 2 ** 20, "64MB or more, in whole megabytes: 100GB"),
+        otherwise: "derived from the disk",
+      },
+      processes: {
+        text: "Parallel processes for WAL archiving, backups and restore tests.",
+        schema: wholeNumber(1, 64),
+        otherwise: "a quarter of the host's cores",
+      },
+      restoreTest: { text: "When and where backups are restored, to test them.", keys: restoreTestKeys },
     },
   },
   backupPassphrase: {
@@ -117,6 +117,7 @@ declare module "../../model/clusterSpec.ts" {
 export interface BackupsSpec extends Omit<Values<typeof keys.backups.keys>, "enabled" | "folder"> {
   /** A folder on the host, an S3 bucket, or else a Docker volume. */
   readonly repository: { readonly folder?: string; readonly s3?: Values<typeof s3> };
+  readonly restoreTest?: RestoreTestSpec;
   /** Whether the secret `backupPassphrase` is set. */
   readonly encrypted: boolean;
 }
@@ -135,7 +136,7 @@ export const backups: Feature = {
       path: paths.repositoryFolder,
       parts: ["archive", "backup"],
     };
-    return [versionOf(spec), otherVersionOf(spec) ?? []].flat().map((version, index) =>
+    const planned = [versionOf(spec), otherVersionOf(spec) ?? []].flat().map((version, index) =>
       planContainer(spec, "backup", {
         name: backupContainerOfVersion(spec, version),
         command: folder ? ["backup", "serve", folder.host] : ["backup"],
@@ -147,6 +148,7 @@ export const backups: Feature = {
         ...(host && { host, published: backupPorts(internalPorts!, index) }),
       }),
     );
+    return planned.flatMap((backup, index) => withRestoreTests(spec, backup, index));
   },
   files(plan, at) {
     const { backups, scopes } = plan;
@@ -156,6 +158,7 @@ export const backups: Feature = {
       // Nodes always get this file, so that backups can be turned on without a restart.
       "archive/pgbackrest.conf": renderArchiving(
         scopes.map(({ name, stanza }) => [stanza, backups && at(backupContainerFor(plan, name), "archive")]),
+        backups,
       ),
       ...(backups && {
         "backup/pgbackrest.conf": renderRepository(backups),
@@ -163,7 +166,8 @@ export const backups: Feature = {
         ...Object.fromEntries(
           [...scopesByContainer].map(([container, ownScopes]) => {
             const file = container === "backup" ? "schedule.json" : `schedule-${container}.json`;
-            return [`backup/${file}`, renderSchedule(backups, ownScopes)];
+            const tester = testerOf(plan, container);
+            return [`backup/${file}`, renderSchedule(backups, ownScopes, tester ? at(tester, "archive") : undefined)];
           }),
         ),
         ...(ca && { "backup/s3-ca.crt": ca }),
@@ -214,7 +218,12 @@ function read(
   }
   const repository = { ...(folder && { folder }), ...(s3 && { s3 }) };
   const encrypted = secure.includes("backupPassphrase");
-  return enabled ? { backups: { repository, ...(host !== undefined && { host }), encrypted, ...schedule } } : {};
+  const test = given.get("restoreTest") !== undefined && {
+    restoreTest: readRestoreTest(given.section("restoreTest"), hosts),
+  };
+  return enabled
+    ? { backups: { repository, ...(host !== undefined && { host }), encrypted, ...schedule, ...test } }
+    : {};
 }
 
 function edits({ spec: { backups: old } }: Declared, { spec: { backups: current } }: Declared): readonly Change[] {
@@ -227,6 +236,7 @@ function edits({ spec: { backups: old } }: Declared, { spec: { backups: current 
   const days = difference("backups.days", old.days, current.days);
   const encrypted = moved.length === 0 ? difference("backups are encrypted", old.encrypted, current.encrypted) : [];
   const s3Of = ({ repository }: BackupsSpec) => moved.length === 0 && repository.s3;
+  const queueOf = ({ maxQueue }: BackupsSpec) => maxQueue && formatNumber(maxQueue, "B");
   const movedWarning =
     "the new repository starts with a full backup; earlier states can only be restored from the old one";
   const encryptionRefusal = "the encryption of an existing repository cannot be changed: choose another folder or path";
@@ -243,6 +253,11 @@ function edits({ spec: { backups: old } }: Declared, { spec: { backups: current 
     ...change("reload", [
       ...difference("backups.full", old.full, current.full),
       ...difference("backups.differential", old.differential, current.differential),
+      ...difference("backups.maxQueue", queueOf(old), queueOf(current)),
+      ...difference("backups.processes", old.processes, current.processes),
+      ...difference("backups.restoreTest.schedule", old.restoreTest?.schedule, current.restoreTest?.schedule),
+      ...difference("backups.restoreTest.folder", old.restoreTest?.folder, current.restoreTest?.folder),
+      ...difference("backups.restoreTest.host", old.restoreTest?.host, current.restoreTest?.host),
       ...difference("backups.s3", s3Of(old), s3Of(current)).map(() => "the connection settings of the bucket"),
     ]),
   ];

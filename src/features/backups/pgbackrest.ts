@@ -38,6 +38,7 @@ const address = (prefix: string, { host, port }: Address) => ({
  */
 export function renderArchiving(
   stanzas: readonly (readonly [stanza: string, repository?: Address | undefined])[],
+  { maxQueue, processes }: Pick<BackupsSpec, "maxQueue" | "processes"> = {},
 ): string {
   const [[, repository = { host: internalHostName("backup"), port: servicePorts.archive }] = []] = stanzas;
   return asIni({
@@ -47,13 +48,10 @@ export function renderArchiving(
       ...address("repo1", repository),
       "repo1-host-type": "tls",
       ...tls("repo1-host"),
-      // WAL that cannot be archived must not fill the primary's disk. Beyond this limit, the archive has a gap until the next backup.
-      "archive-push-queue-max": 4 * 2 ** 30,
       "archive-async": "y",
       // In seconds. A server that is stopping waits this long for the repository, three times.
       "archive-timeout": 2,
       "spool-path": `${paths.dataVolume}/spool`,
-      "process-max": 2,
       "compress-type": "zst",
     },
     ...Object.fromEntries(
@@ -61,6 +59,9 @@ export function renderArchiving(
         stanza,
         {
           ...dataPaths("pg1"),
+          // These override the limits that each node derives.
+          ...(maxQueue && { "archive-push-queue-max": maxQueue }),
+          ...(processes && { "process-max": processes }),
           ...(hostAndPort(ownRepository) !== hostAndPort(repository) && address("repo1", ownRepository)),
         },
       ]),
@@ -69,7 +70,7 @@ export function renderArchiving(
 }
 
 /** Renders the backup container's pgbackrest.conf, without secrets: the repository's location and its retention. */
-export function renderRepository({ repository: { s3 }, encrypted, days }: BackupsSpec): string {
+export function renderRepository({ repository: { s3 }, encrypted, days, processes }: BackupsSpec): string {
   return asIni({
     global: {
       ...logging,
@@ -89,6 +90,7 @@ export function renderRepository({ repository: { s3 }, encrypted, days }: Backup
       "repo1-block": "y",
       "repo1-retention-full-type": "time",
       "repo1-retention-full": days,
+      ...(processes && { "process-max": processes }),
       "backup-standby": "prefer",
       "start-fast": "y",
       "compress-type": "zst",
@@ -124,8 +126,12 @@ export function renderServers(plan: ClusterPlan, at: AddressResolver): string {
 }
 
 /** Renders the schedule for the backup program in the image. */
-export const renderSchedule = ({ full, differential }: BackupsSpec, scopes: readonly ScopePlan[]): string =>
-  `${JSON.stringify({ full, differential, stanzas: scopes.map(({ stanza }) => stanza) }, null, 2)}\n`;
+export const renderSchedule = (
+  { full, differential, restoreTest }: BackupsSpec,
+  scopes: readonly ScopePlan[],
+  tester?: Address,
+): string =>
+  `${JSON.stringify({ full, differential, test: restoreTest?.schedule, tester, stanzas: scopes.map(({ stanza }) => stanza) }, null, 2)}\n`;
 
 type Ini = Readonly<Record<string, Readonly<Record<string, string | number>>>>;
 

@@ -18,6 +18,8 @@ export interface ScopeBackups {
   readonly restorableSince?: number;
   /** Set if no primary answered at the last scan, so that WAL may be missing after `newestWal`. */
   readonly isEndUnknown?: true;
+  /** Set until a large archive has been listed for the first time, so that the window is not known. */
+  readonly isScanning?: true;
   /** The damage that the last verification of the repository found, and the files that are missing now. */
   readonly damage: readonly string[];
   /** The newest file in the WAL archive. */
@@ -35,6 +37,8 @@ export type FaultCode =
   | "no index"
   | "live database"
   | "full"
+  | "no room"
+  | "test host"
   | "key"
   | "bucket";
 
@@ -59,6 +63,8 @@ interface RestoreTest {
   /** How many rows the test counted, and in how many tables. */
   readonly rows: number;
   readonly tables: number;
+  /** Set until the whole repository has been verified, if that is due: the number of the last WAL file to verify. */
+  readonly unverified?: number;
   /** Set if the test verified the whole repository: the start of the recovery window, and the damage found. */
   readonly repository?: { readonly since: number | null; readonly damage: readonly string[] };
 }
@@ -93,7 +99,7 @@ export async function readBackups(plan: ClusterPlan): Promise<readonly ScopeBack
     const backups = backup.map(parseBackup);
     const verified = backups.findLast(({ proof }) => proof?.repository)?.proof?.repository;
     // Since that verification, backups may have expired and files may have been removed. A failed scan shows no window.
-    const hasScanFailed = listed.since === undefined && fault;
+    const hasScanFailed = listed.since === undefined && (fault || listed.scanning);
     const bounds = [verified?.since, hasScanFailed ? null : listed.since && listed.since * 1000];
     const [oldest] = backups.filter(({ endedAt }) =>
       bounds.every((since) => since !== null && endedAt >= (since ?? 0)),
@@ -107,6 +113,7 @@ export async function readBackups(plan: ClusterPlan): Promise<readonly ScopeBack
       backups,
       ...(oldest && { restorableSince: oldest.endedAt }),
       ...(listed.lead === null && { isEndUnknown: true as const }),
+      ...(listed.scanning && { isScanning: true as const }),
       damage: [...new Set([...(verified?.damage ?? []), ...(listed.missing ?? [])])],
       ...(newestWal && { newestWal }),
       ...(newest_at && { newestWalAt: newest_at * 1000 }),
@@ -126,6 +133,7 @@ interface StanzaInfo {
   /** Judged by the files that exist: the start of the recovery window, and the missing files that limit the window. */
   readonly since?: number | null;
   readonly missing?: readonly string[];
+  readonly scanning?: true;
   /** The primary's timeline and first unarchived segment, with which the files were compared. */
   readonly lead?: readonly [number, number] | null;
 }

@@ -65,7 +65,7 @@ export function examineBackups(evidence: Evidence): Finding[] {
 }
 
 function examineLatest(
-  { doing, fault, code, failures, backups, restorableSince, damage }: ScopeBackups,
+  { doing, fault, code, failures, backups, restorableSince, damage, isScanning }: ScopeBackups,
   { plan, at, isForUp, containers }: Evidence,
   scope: ScopePlan,
   label?: string,
@@ -73,6 +73,7 @@ function examineLatest(
   const { stack, backups: { repository } = {} } = plan;
   if (fault && failures > limits.backupFailures) {
     const finding = fail("backup", fault, remedyFor(code, plan, scope), label);
+    if (code === "test host") return needing(finding, "container restore-test");
     // A fault with a code is the repository's own.
     return code ? finding : needing(finding, "writes");
   }
@@ -91,6 +92,11 @@ function examineLatest(
       label,
     );
   if (newest === undefined) return pass("backup", `the first backup is under way${doing ? `: ${doing}` : ""}`, label);
+  if (isScanning) {
+    const detail = "the backup container has not finished checking the WAL archive for gaps";
+    const remedy = `wait a minute. If this lasts longer: ${logsCommand(stack, "backup")}`;
+    return isForUp ? pass("backup", detail, label) : unknown("backup", detail, remedy, label);
+  }
   const damageList = damage.slice(0, 3).join(", ");
   if (restorableSince === undefined) {
     const detail = `the repository is damaged: ${damageList}`;
@@ -163,6 +169,10 @@ function remedyFor(code: FaultCode | undefined, plan: ClusterPlan, { stanza, nod
       return `repair this on the primary; the backups can be restored, but have the same fault. Then: ${takeBackup} --full`;
     case "full":
       return `free disk space in the repository; or lower \`backups.days\` in ${stackConfigPath(stack)}, or choose another \`backups.folder\`, and run \`${commandLine("up")} --stack ${stack}\`. Then: ${takeBackup}`;
+    case "no room":
+      return `backups are taken, but cannot be tested. Set \`backups.restoreTest.folder\` in ${stackConfigPath(stack)} to a folder on a larger disk, and run \`${commandLine("up")} --stack ${stack}\`; or free disk space, then: ${takeBackup} --only-prove`;
+    case "test host":
+      return `backups are taken, but cannot be tested. Start the host in \`backups.restoreTest.host\`, or choose another, and run \`${commandLine("up")} --stack ${stack}\`. Then: ${takeBackup} --only-prove`;
     case "key":
       // S3 answers both clock skew and a wrong key with status 403.
       return `if the bucket rejects the request's time: correct the Docker host's clock, or find out why requests take minutes. Otherwise set \`backups.s3.accessKey\` and the secret \`s3SecretKey\` to a key that may read, write, list and delete there`;
@@ -173,7 +183,7 @@ function remedyFor(code: FaultCode | undefined, plan: ClusterPlan, { stanza, nod
     case "no index":
       return `restore the missing files, if you have a copy. Otherwise delete the remaining backups, and a new one starts automatically: ${forget}`;
     default:
-      return `the backup is retried every five minutes. If the repository is damaged: \`${takeBackup} --full\`. If its folder was moved or remounted: \`${dockerCommand(plan, "restart", "backup")}\`. For details: ${logsCommand(plan.stack, "backup")}`;
+      return `the backup is retried every five minutes, and a long restore test less often. If the repository is damaged: \`${takeBackup} --full\`. If its folder was moved or remounted: \`${dockerCommand(plan, "restart", "backup")}\`. For details: ${logsCommand(plan.stack, "backup")}`;
   }
 }
 

@@ -24,7 +24,6 @@ export function deriveParameters({ memory, shmSize, cpus }: ResourcesSpec, maxCo
     maintenance_work_mem: size(clamp(Math.min(memory / 16, shmSize / 2), 64 * MB, 2 * GB)),
     // Otherwise each of the three workers would take maintenance_work_mem.
     autovacuum_work_mem: size(clamp(memory / 48, 16 * MB, GB)),
-    max_wal_size: size(clamp(memory / 2, GB, 8 * GB)),
     ...(cpus !== undefined && {
       max_parallel_workers: `${Math.floor(cpus)}`,
       max_parallel_workers_per_gather: `${clamp(Math.floor(cpus / 2), 0, 4)}`,

@@ -1,6 +1,5 @@
 """Handles a WAL file that pgBackRest failed to archive. Runs on a node as `backup settle`, except for `record_reported_conflict`."""
 
-import configparser
 import contextlib
 import os
 import time
@@ -8,6 +7,7 @@ import time
 from files import read_text, write_text
 from local_server import connect_local
 from ownership import IDENTITY
+from pgbackrest import archive_option
 from stanza_servers import query_column
 from timeline_conflict import Conflict, read_conflict, write_conflict
 from wal import is_wal_file, newest_timeline
@@ -25,21 +25,15 @@ def can_skip(path: str, code: int) -> bool:
         # The records are the same. Only the bytes after the last record differ, if one of the files was received by streaming.
         print(f"{name}: already archived by a previous primary")
         return True
-    dropped = files_to_drop(folder, queue_limit())
+    # pgBackRest enforces this limit too, but assumes that all queued files are as large as the first one, which after a promotion is a
+    # tiny history file.
+    dropped = files_to_drop(folder, archive_option("archive-push-queue-max"))
     if dropped:
         what = f"{len(dropped)} WAL files, {dropped[0]} to {dropped[-1]}"
         print(f"the archive queue is over its limit: dropped {what}; PITR has a gap until the next backup")
     for each in set(dropped) - {name}:  # PostgreSQL marks the current file itself
         os.rename(f"{folder}/archive_status/{each}.ready", f"{folder}/archive_status/{each}.done")
     return name in dropped
-
-
-def queue_limit() -> int:
-    """pgBackRest's `archive-push-queue-max`. pgBackRest enforces it too, but assumes that all queued files are as large as the first one,
-    which after a promotion is a tiny history file."""
-    config = configparser.ConfigParser()
-    config.read(f"{os.environ['PGBACKREST_CONFIG_PATH']}/pgbackrest.conf")
-    return config.getint("global", "archive-push-queue-max")
 
 
 def files_to_drop(folder: str, max_bytes: int) -> list[str]:

@@ -2,19 +2,25 @@
 
 import datetime
 import functools
+import math
 import os
 import re
 import tempfile
+import time
 from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from types import TracebackType
 
 from files import read_text
+from pgbackrest import CORES, reading_processes
 from programs import Failure, Log, execute, find
+from progress import Meter
 from repository import archived_files, raw_info
-from wal import SEGMENT, Commit, History, Timeline, Timelines, as_lsn, position, segment
+from wal import SEGMENT, Commit, History, Timeline, Timelines, as_lsn, file_name, position, segment
 
 WAL = re.compile(r"(?:^|/)([0-9A-F]{24})-[^/]+$")
 HISTORY = re.compile(r"(?:^|/)([0-9A-F]{8})\.history$")
+OVERLAP = 2**20  # bytes; more than the records that are searched for
 
 
 class Archive:
@@ -41,9 +47,9 @@ class Archive:
         """The names of a timeline's WAL files, in order."""
         return sorted(name for name in self.paths if int(name[:8], 16) == timeline)
 
-    def end(self, timeline: int) -> int:
-        """The position where a timeline's archived WAL ends."""
-        names = self.files_of(timeline)
+    def end(self, timeline: int, moment: float = math.inf) -> int:
+        """The position where a timeline's archived WAL ends, or where it ended at a Unix time."""
+        names = [name for name in self.files_of(timeline) if self.archived_at[name] <= moment]
         return (segment(names[-1]) + 1) * SEGMENT if names else 0
 
     def active_timelines(self, timelines: Timelines) -> Timelines:
@@ -60,31 +66,60 @@ class Archive:
         if result.returncode != 0:
             raise Failure(f"cannot read {local_path} from the repository: {result.stderr.strip()}")
 
+    def download(self, name: str) -> None:
+        if name not in self.paths:
+            raise Failure(f"the WAL file {name} is missing in the repository")
+        path = self.local_path(name)
+        if not os.path.exists(path):
+            self.read(self.paths[name], "zstd -dq", f"{path}.new")
+            os.rename(f"{path}.new", path)
+
     def records(self, name: str, kind: str) -> list[str]:
-        """The pg_waldump lines of the resource manager `kind`, from the file `name` on through the following files already downloaded."""
-        if not os.path.exists(self.local_path(name)):
-            self.read(self.paths[name], "zstd -dq", self.local_path(name))
-        start = as_lsn(segment(name) * SEGMENT)
-        where = [f"--path={self.folder.name}", f"--timeline={int(name[:8], 16)}", f"--start={start}"]
-        # pg_waldump exits with an error at the first missing file.
-        utc = {**os.environ, "TZ": "UTC"}
-        return execute("pg_waldump", f"--rmgr={kind}", *where, env=utc).stdout.splitlines()
+        """The pg_waldump lines of the resource manager `kind` in a file. Its last record may continue in the next file, whose start is
+        read too if that file is downloaded."""
+        self.download(name)
+        # Without the name of a last file, pg_waldump would wait five seconds for the next one.
+        where, following = [self.local_path(name)], segment(name) + 1
+        if os.path.exists(path := self.local_path(file_name(int(name[:8], 16), following))):
+            where += [path, f"--end={as_lsn(following * SEGMENT + OVERLAP)}"]
+        # pg_waldump exits with an error at an incomplete record.
+        return execute("pg_waldump", f"--rmgr={kind}", *where, env={**os.environ, "TZ": "UTC"}).stdout.splitlines()
+
+    def search(
+        self, names: Sequence[str], kind: str, log: Log = lambda _: None, skip_unreadable: bool = False
+    ) -> Iterator[tuple[str, list[str]]]:
+        """Yields the files with their `records`, from last to first. Reads more and more files at once, and keeps only those."""
+        meter, processes = Meter(log, "searching the WAL", len(names) * SEGMENT, interval=5), reading_processes(CORES)
+        end, count = len(names), 1
+        with ThreadPoolExecutor(processes) as pool:
+            while end > 0:
+                start = max(0, end - count)
+                downloads = {name: pool.submit(self.download, name) for name in reversed(names[start:end])}
+                errors = {name: each.exception() for name, each in downloads.items()}
+                dumps = {name: pool.submit(self.records, name, kind) for name, error in errors.items() if not error}
+                for name, error in errors.items():
+                    if error is None:
+                        yield name, dumps[name].result()
+                    elif skip_unreadable and isinstance(error, Failure):
+                        log(str(error))
+                    else:
+                        raise error
+                for path in filter(os.path.exists, map(self.local_path, names[start + 1 : end + 1])):
+                    os.remove(path)
+                reached = time.strftime("%F %R UTC", time.gmtime(self.archived_at[names[start]]))
+                meter.update((len(names) - start) * SEGMENT, f"back to {reached}")
+                end, count = start, min(2 * count, 2 * processes)
 
     def local_path(self, name: str) -> str:
         return f"{self.folder.name}/{name}"
 
-    def find_restore_point(self, name: str, log: Log) -> tuple[int, int] | None:
+    def find_restore_point(self, name: str, since: int, log: Log) -> tuple[int, int] | None:
         """The timeline and position of a restore point. If several have this name, the last one on the newest timeline."""
-        for file in sorted(self.paths, reverse=True):
-            try:
-                records = self.records(file, "XLOG")
-            except Failure as failure:
-                log(str(failure))
-                continue
+        files = sorted(each for each in self.paths if segment(each) >= since // SEGMENT)
+        for file, records in self.search(files, "XLOG", log, skip_unreadable=True):
             found = [record for record in records if record.endswith(f" RESTORE_POINT {name}")]
             if found:
                 return int(file[:8], 16), position(find(r"lsn: ([0-9A-F/]+)", found[-1]))
-            os.remove(self.local_path(file))
         return None
 
     def find_last_commit(self, timeline: int) -> Commit | None:
@@ -96,9 +131,9 @@ class Archive:
         return max(since, next((each.position for each in self.commits(names) if each.position < until), 0))
 
     def commits(self, names: Sequence[str]) -> Iterator[Commit]:
-        """Yields the commits in these WAL files, newest first. Each file is downloaded only when it is needed."""
-        for name in reversed(names):
-            for record in reversed(self.records(name, "Transaction")):
+        """Yields the commits in these WAL files, newest first."""
+        for _name, records in self.search(names, "Transaction"):
+            for record in reversed(records):
                 found = re.search(r"lsn: (\S+), .* desc: (?:COMMIT|ABORT)\w* (?:\d+: )?([-\d]+ [\d:.]+) UTC", record)
                 if found:
                     yield Commit(as_time(found[2]), position(found[1]))

@@ -7,7 +7,7 @@ import os
 import re
 import uuid
 from collections.abc import Iterator
-from typing import Any
+from typing import Any, TextIO
 
 from files import read_text, write_text
 from programs import Failure, Log
@@ -27,7 +27,8 @@ def is_transient(failure: Failure) -> bool:
 
 
 class Interrupted(Failure):
-    """A server stopped during the attempt, as in a restart or a replacement. This is no fault, and the attempt is repeated at once."""
+    """A server stopped during the attempt, as in a restart or a replacement, or the attempt gave way to another.
+    This is no fault, and the attempt is repeated at once."""
 
 
 def write_state(name: str, **state: Any) -> None:
@@ -52,15 +53,30 @@ def has_server_stopped(stanza: str, started_before: dict[str, str], failure: Fai
     return not started_before.items() <= start_times(stanza).items()
 
 
+def open_lock(name: str) -> TextIO:
+    return open(f"{os.path.dirname(STATE)}/{name}.lock", "w", encoding="utf-8")
+
+
+def give_way(stanza: str) -> None:
+    """Raises Interrupted if another attempt is waiting for this one."""
+    with open_lock(f"{stanza}.waiting") as waiting:
+        try:
+            fcntl.flock(waiting, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            raise Interrupted("postponed, because a backup is waiting") from None
+
+
 @contextlib.contextmanager
 def attempt(stanza: str, print_line: Log) -> Iterator[Log]:
     """Locks the stanza for a backup or a restore test, and records the result. Yields a function that reports progress."""
-    with open(f"{os.path.dirname(STATE)}/{stanza}.lock", "w", encoding="utf-8") as lock:
+    with open_lock(stanza) as lock:
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
             print_line("waiting for the running backup to finish")
-            fcntl.flock(lock, fcntl.LOCK_EX)
+            with open_lock(f"{stanza}.waiting") as waiting:
+                fcntl.flock(waiting, fcntl.LOCK_SH)
+                fcntl.flock(lock, fcntl.LOCK_EX)
         previous = {name: value for name, value in read_state(stanza).items() if name != "doing"}
 
         def log(step: str) -> None:

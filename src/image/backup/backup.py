@@ -2,6 +2,7 @@
 """The backup container's command. The container is pgBackRest's repository host, and tests each backup by restoring it.
 
   backup [serve FOLDER]          the container's main process; FOLDER is the repository's path on the host
+  backup serve-tests             the main process of the container on `backups.restoreTest.host`
   backup now full|diff STANZA    takes a backup and runs its restore test
   backup prove STANZA            repeats the restore test of the newest backup, and verifies the whole repository
   backup forget STANZA           deletes all backups of a stopped server that is about to get other data
@@ -30,8 +31,9 @@ from backup_status import describe_all, read_schedule
 from ownership import claim_repository
 from programs import Failure
 from restore import restore_server
-from restore_test import run_restore_test
+from restore_test import run_restore_test, serve_tests
 from take_backup import count_backups, flush_wal, forget_stanza, prepare_when_unlocked, take_backup
+from verification import verify_if_pending
 
 
 def exit_cleanly(_signum: int, _frame: object) -> None:
@@ -67,12 +69,15 @@ def main(command: str = "serve", *arguments: str) -> None:
         sys.exit(1)
     elif command == "serve":
         serve(*arguments)
+    elif command == "serve-tests":
+        serve_tests()
     elif command == "now":
         kind, stanza = arguments
         with attempt(stanza, log) as log:
             prepare_when_unlocked(stanza, log)
             take_backup(stanza, kind, log)
-            run_restore_test(stanza, log)
+            if run_restore_test(stanza, log):
+                verify_if_pending(stanza, log)
     elif command == "list":
         print(json.dumps(describe_all()))
     elif command == "count":
@@ -80,7 +85,8 @@ def main(command: str = "serve", *arguments: str) -> None:
     elif command == "prove":
         (stanza,) = arguments
         with attempt(stanza, log) as log:
-            damage = run_restore_test(stanza, log, verify_all=True)
+            run_restore_test(stanza, log, verify_all=True)
+            damage = verify_if_pending(stanza, log)
         if damage:
             sys.exit(f"damaged or missing files in the repository: {len(damage)}")
     elif command == "forget":

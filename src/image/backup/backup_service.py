@@ -5,26 +5,29 @@ import os
 import signal
 import threading
 import time
+from collections import defaultdict
 from collections.abc import Mapping
 from typing import Any
 
 from archive_failure import record_reported_conflict
-from attempts import attempt, is_transient, read_state, write_state
+from attempts import attempt, give_way, is_transient, read_state, write_state
+from backoff import Backoff
 from backup_status import describe_all, last_primary_state, read_schedule, render_backup_metrics
 from container_init import run_as_init
 from last_scan import is_scan_due, record_scan
 from metrics import Cached, serve_metrics
 from ownership import block_writes, claim_repository
 from pgbackrest import repository_location
-from programs import Failure
+from programs import Failure, Log
 from recovery_window import is_chain_broken
-from repository import info
+from repository import has_large_archive, info
 from restore_test import run_restore_test
 from restored_server import NEEDS_NEW_BACKUP
-from schedule import due_backup
+from schedule import due_backup, is_test_due
 from stanza_servers import CONFIG
 from take_backup import REPOSITORY, prepare_stanza, resolved_conflict, take_backup
 from timeline_conflict import TIMELINE_CONFLICT
+from verification import pending_segment, verify_if_pending
 from wal_retention import advance_archive_slots
 
 # Seconds until the next attempt, after one failure, two, and more.
@@ -32,12 +35,30 @@ RETRY_SECONDS = [5, 30, 300]
 
 # By stanza: the repository that has passed the checks of a first run.
 prepared: dict[str, str] = {}
+# By stanza.
+tests, verifications = defaultdict[str, Backoff](Backoff), defaultdict[str, Backoff](Backoff)
+
+
+def backup_failures(stanza: str) -> int:
+    """The failed attempts in a row, unless another backup would not help."""
+    state, unverified = read_state(stanza), verifications[stanza].failure
+    is_futile = state.get("code") in ("no room", "test host", "live database") or state.get("fault") == str(unverified)
+    return 0 if is_futile else state.get("failures", 0)
+
+
+def test_and_verify(stanza: str, backups: list[dict[str, Any]], schedule: Mapping[str, Any], log: Log) -> None:
+    label, is_due = backups[-1]["label"], is_test_due(backups, schedule, time.time())
+    if is_due:
+        tests[stanza].run(label, lambda: run_restore_test(stanza, log))
+    if is_due or pending_segment(backups) is not None:
+        verifications[stanza].run(label, lambda: verify_if_pending(stanza, log, lambda: give_way(stanza)))
 
 
 def run_due_work(stanza: str, schedule: Mapping[str, Any]) -> float:
     """Takes a backup if one is due, and tests an untested one. Returns the seconds until the next call."""
     try:
         with attempt(stanza, lambda line: print(f"{stanza}: {line}", flush=True)) as log:
+            started = time.monotonic()
             location = repository_location()
             is_first_run = prepared.get(stanza) != location
             prepare_stanza(stanza, log, is_first_run)
@@ -51,21 +72,19 @@ def run_due_work(stanza: str, schedule: Mapping[str, Any]) -> float:
                 # WAL may have been archived elsewhere meanwhile, or not at all.
                 or (is_first_run and record_scan(stanza, advance_archive_slots(stanza))["since"] is None)
             )
-            kind = due_backup(
-                stanza_info["backup"], schedule, time.time(), read_state(stanza).get("failures", 0), chain_broken
-            )
+            kind = due_backup(stanza_info["backup"], schedule, time.time(), backup_failures(stanza), chain_broken)
+            check_seconds = time.monotonic() - started
             if kind is not None:
                 take_backup(stanza, kind, log)
                 stanza_info = info(stanza)
-            if "proof" not in stanza_info["backup"][-1].get("annotation", {}):
-                run_restore_test(stanza, log)
-        prepared[stanza] = location
-        return 60
+            prepared[stanza] = location
+            test_and_verify(stanza, stanza_info["backup"], schedule, log)
+        return max(60, 20 * check_seconds) if has_large_archive(stanza_info) and not is_first_run else 60
     except Failure as failure:
         print(f"{stanza}: {failure}", flush=True)
         if is_transient(failure):
             return 1
-        if failure.code == TIMELINE_CONFLICT:
+        if failure.code in (TIMELINE_CONFLICT, "test host"):
             return 30
         # Another process, such as `backup own`, may have cleared the state since the attempt.
         return RETRY_SECONDS[min(read_state(stanza).get("failures", 1), len(RETRY_SECONDS)) - 1]
@@ -123,7 +142,8 @@ def serve(on_host: str = "") -> None:
     while True:
         if changed.is_set():
             changed.clear()
-            next_run.clear()
+            for each in (next_run, tests, verifications):
+                each.clear()
         schedule = read_schedule()
         for stanza in schedule["stanzas"]:
             is_repaired = faulty.get(stanza, False) and "fault" not in read_state(stanza)

@@ -13,7 +13,7 @@ from last_scan import read_scan
 from metrics import DISK_HELP, Metric, disk_metrics, render
 from programs import Failure
 from recovery_window import PrimaryState, archived_at, newest_wal, scan_repository
-from repository import info, newest_label
+from repository import has_large_archive, info, newest_label, restore_test_of
 from schedule import last_scheduled
 from stanza_servers import CONFIG
 from timeline_conflict import TIMELINE_CONFLICT, describe_conflict, read_conflict
@@ -32,6 +32,17 @@ def last_primary_state(stanza: str) -> PrimaryState | None:
     return PrimaryState(*primary) if primary else None
 
 
+def current_scan(stanza: str, stanza_info: dict[str, Any]) -> dict[str, Any]:
+    scan = read_scan(stanza)
+    if has_large_archive(stanza_info):
+        return scan or {"scanning": True}  # only the backup service lists such an archive
+    # A scan from before the newest backup is out of date, and files that were missing may have arrived since.
+    if scan.get("newest", "") != newest_label(stanza_info) or scan.get("missing"):
+        # WAL that is about to be archived must not count as missing, even if this container has just started.
+        return scan_repository(stanza, last_primary_state(stanza) or advance_archive_slots(stanza))
+    return scan
+
+
 def describe_all() -> dict[str, Any]:
     """By stanza: pgBackRest's info, the state of the last attempt, and the last scan. `status` reads this format."""
     found = {}
@@ -42,12 +53,7 @@ def describe_all() -> dict[str, Any]:
             stanza_info = info(stanza)
             newest = newest_wal(stanza_info, last_primary_state(stanza))
             found[stanza] |= stanza_info | {"newest_wal": newest, "newest_at": archived_at(stanza_info, newest)}
-            scan = read_scan(stanza)
-            # A scan from before the newest backup is out of date, and files that were missing may have arrived since.
-            if scan.get("newest", "") != newest_label(stanza_info) or scan.get("missing"):
-                # WAL that is about to be archived must not count as missing, even if this container has just started.
-                scan = scan_repository(stanza, last_primary_state(stanza) or advance_archive_slots(stanza))
-            found[stanza] |= scan
+            found[stanza] |= current_scan(stanza, stanza_info)
             if conflict := read_conflict(stanza):
                 # Reported even if no attempt has hit the conflict yet, as when this container or its files are new.
                 found[stanza] |= {"fault": describe_conflict(conflict), "code": TIMELINE_CONFLICT, "failures": 3}
@@ -64,6 +70,7 @@ HELP = {
     "backup_failures": "Failed attempts since the last successful one.",
     "backup_bytes": "Size of the backups in the repository, without WAL.",
     "backup_damage": "Missing or damaged files in the repository.",
+    "archive_gap": "1 while missing WAL keeps every backup from being recovered to the present.",
     **DISK_HELP,
 }
 
@@ -76,21 +83,20 @@ def render_backup_metrics(found: Mapping[str, Any], schedule: Mapping[str, Any],
     )
 
 
-def restore_test_of(backup: Mapping[str, Any]) -> dict[str, Any]:
-    return json.loads(backup.get("annotation", {}).get("proof") or "{}")
-
-
 def stanza_metrics(stanza: str, found: Mapping[str, Any], schedule: Mapping[str, Any], now: float) -> Iterator[Metric]:
     backups = found.get("backup", [])
     labels = {"stanza": stanza}
     tested = [restore_test_of(each)["at"] for each in backups if restore_test_of(each)]
     started = max((each["timestamp"]["start"] for each in backups), default=0)
     due = max(last_scheduled(schedule[kind], now) for kind in ("full", "differential"))
+    # A backup is listed only once it has finished.
+    longest = max((each["timestamp"]["stop"] - each["timestamp"]["start"] for each in backups), default=0)
     yield Metric("backup_timestamp_seconds", max((each["timestamp"]["stop"] for each in backups), default=0), labels)
-    yield Metric("backup_late_seconds", now - due if backups and started < due else 0, labels)
+    yield Metric("backup_late_seconds", max(0, now - due - longest) if backups and started < due else 0, labels)
     yield Metric("backup_proven_timestamp_seconds", max(tested, default=0), labels)
     since = max(tested, default=min((each["timestamp"]["stop"] for each in backups), default=now))
     yield Metric("backup_unproven_seconds", max(0, now - since), labels)
     yield Metric("backup_failures", found.get("failures", 0), labels)
     yield Metric("backup_bytes", sum(each["info"]["repository"]["delta"] for each in backups), labels)
     yield Metric("backup_damage", len(found.get("missing") or []), labels)
+    yield Metric("archive_gap", int(bool(found.get("missing")) and found.get("since") is None), labels)

@@ -3,10 +3,11 @@
 import os
 import re
 import time
+from collections.abc import Callable
 from typing import Any, NamedTuple
 
-from pgbackrest import s3_key
-from programs import Failure, execute
+from pgbackrest import background_processes, reading_processes, s3_key
+from programs import Failure, execute_cancellable
 from repository import archive_entries, archive_entries_since, info, is_archived, newest_label, read_history, wal_files
 from wal import position, restorable_since, segment
 
@@ -97,13 +98,20 @@ def lacks_wal(stanza_info: dict[str, Any], after: str, until: str | None = None)
     return not set(range(segment(after), end)) <= present.keys()
 
 
-def verify_repository(stanza: str, last_segment: int) -> tuple[int | None, list[str]]:
+def verify_repository(
+    stanza: str, last_segment: int, check_cancelled: Callable[[], None]
+) -> tuple[int | None, list[str]]:
     """Runs `pgbackrest verify`, which reads every file. Returns the start of the recovery window, or None, and what is damaged or missing.
 
     WAL arrives out of order, and this result is stored for days. So gaps after `last_segment` are left to `scan_repository`.
     """
-    options = ["--output=text", "--verbose", "--log-level-stderr=info"]
-    result = execute("pgbackrest", "verify", f"--stanza={stanza}", *options)
+    options = [
+        "--output=text",
+        "--verbose",
+        "--log-level-stderr=info",
+        f"--process-max={max(2, reading_processes(background_processes()))}",
+    ]
+    result = execute_cancellable(check_cancelled, "pgbackrest", "verify", f"--stanza={stanza}", *options)
     if result.returncode != 0:
         raise Failure("pgbackrest verify: " + "\n".join(result.stderr.splitlines()[-8:]))
     damage = re.findall(r"^INFO: (?!verify command|stanza:)(.+)", result.stderr, re.MULTILINE)

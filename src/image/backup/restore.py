@@ -14,18 +14,18 @@ from typing import Any, NamedTuple
 import tablespaces
 from archived_wal import Archive
 from direct_access import require_reachable
-from disk_space import require_disk_space
+from disk_space import NoDiskSpace
 from files import rename_folder, read_text, write_text
-from pgbackrest import ALL_PROCESSES, local_options, pgbackrest
+from pgbackrest import CORES, pgbackrest
 from programs import Failure, Log
 from repository import info
+from restore_files import restore, staged_data, staging_folder
 from restored_server import (
     Server,
     last_replayed_position,
     last_replayed_time,
     query_restored,
     read_log,
-    replay,
     run_in_each_database,
     stop,
 )
@@ -55,15 +55,6 @@ FOLLOWS = "--follows"
 PASSWORDS = "/run/postgresql/passwords.sql"
 
 
-def staging_folder(data: str) -> str:
-    """The folder that holds the restored data directory and its tablespaces until the restore is complete."""
-    return f"{data}.restoring"
-
-
-def staged_data(data: str) -> str:
-    return f"{staging_folder(data)}/data"
-
-
 class TargetNotCovered(Failure):
     """This stanza does not cover the target. The stanza of another PostgreSQL version may."""
 
@@ -74,7 +65,7 @@ class NoBackup(TargetNotCovered):
 
 def restore_server(stanza: str, data: str, options: list[str], log: Log) -> str | None:
     """Restores into `data`, which must not exist, for a new cluster or an in-place restore. Returns the time that recovery reached, or None
-    if nothing was restored (see FOLLOWS)."""
+    if nothing was restored (see FOLLOWS). After a failure, the staging folder stays for the next attempt."""
     try:
         server, reached = restore_to_target(stanza, data, options, log)
         try:
@@ -97,14 +88,17 @@ def restore_server(stanza: str, data: str, options: list[str], log: Log) -> str 
         make_site_primary(f"{copy}/patroni.dynamic.json")
         tablespaces.move_restored(copy, volume, f"{volume}/tablespaces-{int(time.time())}", known)
         rename_folder(copy, data)
+        shutil.rmtree(staging_folder(data))
         return reached
     except TargetNotCovered as failure:
         if FOLLOWS in options and isinstance(failure, NoBackup):
+            shutil.rmtree(staging_folder(data), ignore_errors=True)
             return None
         log(json.dumps({"uncovered": True}))
         raise
-    finally:
+    except NoDiskSpace:
         shutil.rmtree(staging_folder(data), ignore_errors=True)
+        raise
 
 
 def restore_to_target(
@@ -121,7 +115,9 @@ def restore_to_target(
         if dropped_name := requested.get("before-drop"):
             at = find_drop(archive, timelines, backups, dropped_name, log, oid)
             requested = {**requested, "type": "lsn", "target": at, "target-action": "promote"}
-        target = find_target(archive, timelines, requested, FOLLOWS in options, log)
+        since = next((position(each["lsn"]["start"]) for each in backups if each["label"] == requested.get("set")), 0)
+        target = find_target(archive, timelines, requested, FOLLOWS in options, log, since)
+        wal_end = int(min(target.position, archive.end(target.timeline, target.moment)))
         newest = None if target.stops else newest_commit(timelines, target.timeline, archive.last_commit)
         if newest and may_be_unarchived(read_conflict(stanza), timelines, roots, target.moment):
             raise Failure(
@@ -130,9 +126,12 @@ def restore_to_target(
     backup = find_backup(backups, timelines, target, requested.get("set"))
     until = {name: requested[name] for name in ("type", "target", "target-action") if target.stops}
     chosen = {**until, "target-timeline": target_timeline(backup, target.timeline), "set": backup["label"]}
-    as_options = lambda values: [*(f"--{name}={value}" for name, value in values.items()), ALL_PROCESSES]
-    size = backup["info"]["size"]
-    server = restore(stanza, data, size, as_options(chosen), log)
+
+    def restore_with(values: Mapping[str, str]) -> Server:
+        arguments = [f"--{name}={value}" for name, value in values.items()]
+        return restore(stanza, data, backup, arguments, log, wal_end=wal_end, cores=CORES)
+
+    server = restore_with(chosen)
     output = read_log(staged_data(data))
     if dropped_name and (successor := valid_databases().get(dropped_name)) not in (None, oid):
         # The dropped database had been renamed, as by an earlier `restore --database`, and another one had taken its name.
@@ -147,7 +146,7 @@ def restore_to_target(
         stopped_at = last_replayed_position(output)  # that commit was read but not applied
         with Archive(stanza) as archive:
             last_commit = archive.last_before(history, position(backup["lsn"]["stop"]), stopped_at)
-        server = restore(stanza, data, size, as_options({**chosen, "type": "lsn", "target": as_lsn(last_commit)}), log)
+        server = restore_with({**chosen, "type": "lsn", "target": as_lsn(last_commit)})
     reached = last_replayed_time(output) or format_time(backup["timestamp"]["stop"])
     if newest and last_replayed_position(output) < newest.position:
         stop(server)
@@ -190,15 +189,12 @@ def find_drop(
         known = {oid: name}
     timeline = find_newest(archive.active_timelines(timelines), archive.last_commit)
     history = History(timeline, tuple(sorted(timelines[timeline].ancestors.items())))
-    for number in reversed(range(since // SEGMENT, archive.end(timeline) // SEGMENT)):
-        file = history.file(number)
-        for record in reversed(archive.records(file, "Database")):
+    names = [history.file(number) for number in range(since // SEGMENT, archive.end(timeline) // SEGMENT)]
+    for _file, records in archive.search(names, "Database", log):
+        for record in reversed(records):
             drop = re.search(r"prev (\S+), desc: DROP dir \d+/(\d+)", record)
             if drop and known.get(int(drop[2]), None if name in known.values() else name) == name:
                 return drop[1]
-        # Keeps one file, since a record may continue in it.
-        with contextlib.suppress(FileNotFoundError):
-            os.remove(archive.local_path(history.file(number + 1)))
     raise Failure(f"the archived WAL has no `drop database {name}`: give a time with --to")
 
 
@@ -212,8 +208,9 @@ class Target(NamedTuple):
 
 
 def find_target(
-    archive: Archive, timelines: Timelines, requested: Mapping[str, str], or_newest: bool, log: Log
+    archive: Archive, timelines: Timelines, requested: Mapping[str, str], or_newest: bool, log: Log, since: int = 0
 ) -> Target:
+    """`since`: the position before which no restore point is searched."""
     if not timelines:
         raise NoBackup("the repository has no WAL of this server, so no backup can be restored")
     kind, wanted = requested.get("type"), requested.get("target", "")
@@ -221,9 +218,10 @@ def find_target(
         return Target(find_newest(archive.active_timelines(timelines), archive.last_commit), stops=False)
     if kind == "name":
         log(f"searching for the restore point {wanted}")
-        found = archive.find_restore_point(wanted, log)
+        found = archive.find_restore_point(wanted, since, log)
         if found is None:
-            raise TargetNotCovered(f"there is no restore point {wanted} in the archived WAL")
+            where = " after that backup" if since else ""
+            raise TargetNotCovered(f"there is no restore point {wanted} in the archived WAL{where}")
         timeline, at = found
         return Target(timeline, stops=True, position=at)
     if kind == "lsn":
@@ -262,25 +260,6 @@ def find_backup(
 
 def format_time(at: float, zone: datetime.tzinfo | None = datetime.UTC) -> str:
     return datetime.datetime.fromtimestamp(at, zone).isoformat(" ", "seconds")
-
-
-def restore(stanza: str, data: str, size: int, options: list[str], log: Log) -> Server:
-    """Restores a backup of `size` bytes into the staging folder, so that `data` is never half a database. Returns the server after
-    recovery."""
-    copy = staged_data(data)
-    shutil.rmtree(staging_folder(data), ignore_errors=True)
-    os.makedirs(copy, 0o700)
-    require_disk_space(copy, size)
-    log("restoring the files")
-    folder = f"{staging_folder(data)}/tablespaces"
-    paths = [f"--pg1-path={copy}", f"--tablespace-map-all={folder}"]
-    pgbackrest(stanza, "restore", *local_options(), *paths, *options)
-    server = replay(copy, folder, log)
-    # Removes the recovery settings that pgBackRest has written.
-    settings = f"{copy}/postgresql.auto.conf"
-    recovery_settings = r"^((restore_command|recovery_target\w*|archive_mode)\b|# Recovery).*\n?"
-    write_text(settings, re.sub(recovery_settings, "", read_text(settings), flags=re.MULTILINE))
-    return server
 
 
 def reject_upgrade_replica() -> None:

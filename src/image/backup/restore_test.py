@@ -1,22 +1,30 @@
 """Tests the newest backup by restoring it and comparing it with the live cluster."""
 
 import contextlib
-import json
+import os
 import re
 import shutil
 import time
+from collections.abc import Callable
 from typing import Any, NamedTuple
 
-from pgbackrest import FEW_PROCESSES, pgbackrest
+from backup_status import read_schedule
+from container_init import run_as_init
+from disk_space import require_disk_space
+from files import read_text
+from pgbackrest import background_processes, pgbackrest
 from programs import Failure, Log, execute, run
-from recovery_window import lacks_wal, verify_repository
-from repository import info
-from restore import restore, staged_data, staging_folder
+from recovery_window import lacks_wal
+from remote_call import call, serve_calls
+from repository import info, restore_test_of
+from restore_files import restore, staged_data, staging_folder
 from restored_server import HOST_OPTION, query_restored, run_in_each_database, stop
-from stanza_servers import connect, first_column
+from stanza_servers import CONFIG, archive_timeout, connect, first_column
+from verification import record_test
 from wal import SEGMENT, position, target_timeline
 
-TEST_FOLDER = "/var/lib/pgbackrest/proof"
+# Where the copies go: the mount of `backups.restoreTest.folder`, or else the container's volume.
+DECLARED_FOLDER, DEFAULT_FOLDER = "/var/lib/pgbackrest/scratch", "/var/lib/pgbackrest/proof"
 # Limits on the tables whose rows are counted. They are counted on the primary too, which must not take minutes.
 MAX_TABLES, MAX_TABLE_BYTES = 5, 10 * 2**30
 
@@ -34,51 +42,89 @@ class RestorePoint(NamedTuple):
     was_idle: bool
 
 
-def run_restore_test(stanza: str, log: Log, verify_all: bool = False) -> list[str]:
+def run_restore_test(stanza: str, log: Log, verify_all: bool = False) -> bool:
     """Restores the newest backup, replays WAL up to a new restore point, and checks pages, indexes and row counts. With `verify_all`, after
-    a full backup, and after a WAL gap, also verifies the whole repository. Returns the damage found there. The result is stored in
+    a full backup, and after a WAL gap, a `verification` of the whole repository becomes due; returns whether it did. The result is stored in
     the backup's annotation `proof`."""
     found = info(stanza)
-    *previous, newest = found["backup"]
+    newest = found["backup"][-1]
+    on_test_host(log, "prepare", stanza, newest["info"]["size"])
     log("restore test: creating a restore point")
     point = create_restore_point(stanza)
-    pgbackrest(stanza, "check")  # returns once the WAL up to here is archived
+    pgbackrest(stanza, "check", archive_timeout(stanza))  # returns once the WAL up to here is archived
     started = time.monotonic()
     try:
-        restore_copy(stanza, newest, point, log)
+        on_test_host(log, "restore", stanza, newest, point)
     except Failure:
         with contextlib.suppress(Failure):  # the first failure is more informative
-            pgbackrest(stanza, "annotate", f"--set={newest['label']}", "--annotation=proof=")
+            pgbackrest(
+                stanza, "annotate", f"--set={newest['label']}", "--annotation=proof=", "--annotation=test=failed"
+            )
         raise
     seconds = time.monotonic() - started
     rows, tables = sum(point.rows.values()), len(point.rows)
     result: dict[str, Any] = {"at": int(time.time()), "seconds": round(seconds, 1), "rows": rows, "tables": tables}
-    damage = []
-    if (
-        verify_all
-        or newest["type"] == "full"
-        or lacks_wal(found, previous[-1]["archive"]["stop"], newest["archive"]["start"])
-    ):
-        log("restore test: verifying the whole repository")
-        since, damage = verify_repository(stanza, point.segment)
-        result["repository"] = {"since": since, "damage": damage[:10]}
-        for each in damage:
-            log(f"damage: {each}")
-    pgbackrest(stanza, "annotate", f"--set={newest['label']}", f"--annotation=proof={json.dumps(result)}")
+    if verify_all or needs_verification(found):
+        result["unverified"] = point.segment
+    record_test(stanza, newest["label"], result)
     checks = "no damaged page or B-tree index"
     log(f"restore test: restored in {seconds:.0f} s, {rows} rows in {tables} tables as expected, {checks}")
-    return damage
+    return "unverified" in result
+
+
+def needs_verification(stanza_info: dict[str, Any]) -> bool:
+    """Whether there was a full backup or a WAL gap since the backup that was tested before the newest one."""
+    *previous, newest = stanza_info["backup"]
+    tested = next(filter(restore_test_of, reversed(previous)), None)
+    # A label begins with that of its full backup.
+    if tested is None or tested["label"].partition("_")[0] != newest["label"].partition("_")[0]:
+        return True
+    return lacks_wal(stanza_info, tested["archive"]["stop"], newest["archive"]["start"])
+
+
+def on_test_host(log: Log, step: str, *arguments: Any) -> None:
+    if address := read_schedule().get("tester"):
+        call(address, log, step, *arguments)
+    else:
+        STEPS[step](*arguments, log)
+
+
+STEPS: dict[str, Callable[..., None]] = {
+    "prepare": lambda stanza, size, _log: prepare_folder(stanza, size),
+    "restore": lambda stanza, backup, point, log: restore_copy(stanza, backup, RestorePoint(*point), log),
+}
+
+
+def serve_tests() -> None:
+    """The main process on `backups.restoreTest.host`. Reads the repository through the backup container, as a node does."""
+    folder = os.environ["PGBACKREST_CONFIG_PATH"]
+    os.makedirs(f"{folder}/secrets")
+    os.symlink(f"{CONFIG}/archive/pgbackrest.conf", f"{folder}/pgbackrest.conf")
+    run_as_init(["sleep", "infinity"])
+    serve_calls(STEPS)
+
+
+def prepare_folder(stanza: str, size: int) -> None:
+    for folder in (DECLARED_FOLDER, DEFAULT_FOLDER):  # left by a test that was killed
+        shutil.rmtree(staging_folder(f"{folder}/{stanza}"), ignore_errors=True)
+    os.makedirs(copy_folder(), exist_ok=True)
+    require_disk_space(copy_folder(), size)
+
+
+def copy_folder() -> str:
+    return DECLARED_FOLDER if f" {DECLARED_FOLDER} " in read_text("/proc/mounts") else DEFAULT_FOLDER
 
 
 def restore_copy(stanza: str, backup: dict[str, Any], point: RestorePoint, log: Log) -> None:
     """Restores to the restore point, and raises Failure unless the row counts match and the data is intact."""
-    data = f"{TEST_FOLDER}/{stanza}"
+    data = f"{copy_folder()}/{stanza}"
     timeline = target_timeline(backup, point.timeline)
     target = ["--type=name", f"--target={point.name}", f"--target-timeline={timeline}"]
-    options = [*target, "--target-action=promote", FEW_PROCESSES]
+    options = [*target, "--target-action=promote"]
     server = None
     try:
-        server = restore(stanza, data, backup["info"]["size"], options, lambda what: log(f"restore test: {what}"))
+        log_step, wal_end = lambda what: log(f"restore test: {what}"), (point.segment + 1) * SEGMENT
+        server = restore(stanza, data, backup, options, log_step, wal_end=wal_end, cores=background_processes())
         # Prepared transactions would hold their locks forever in the copy.
         run_in_each_database(
             "select format('rollback prepared %L', gid) from pg_prepared_xacts where database = current_database()"
@@ -108,7 +154,7 @@ def compare_rows(point: RestorePoint) -> None:
 def check_databases() -> None:
     """Runs pg_amcheck on every table and B-tree index separately. Comparing the two would call the index's functions, which fail here if
     they need the application's settings or search_path."""
-    done = execute("pg_amcheck", "--all", "--install-missing", HOST_OPTION, "--jobs=2")
+    done = execute("pg_amcheck", "--all", "--install-missing", HOST_OPTION, f"--jobs={max(2, background_processes())}")
     if done.returncode != 0:
         raise explain_amcheck(done.stdout, done.stderr)
 

@@ -11,6 +11,7 @@ import tablespaces
 from disk_space import NoDiskSpace, require_disk_space
 from files import write_text
 from programs import Failure, Log, find, run
+from progress import Meter
 from wal import position
 
 # The fault code for a backup that is intact, but whose restore test cannot pass: a newer backup is needed.
@@ -36,11 +37,12 @@ os.environ["PGOPTIONS"] = " ".join(
 )
 
 
-def replay(data: str, folder: str, log: Log) -> Server:
+def replay(data: str, folder: str, log: Log, wal: range) -> Server:
     """Starts the server, and returns it once it has reached its recovery target and accepts writes. Tablespaces created in the WAL are put
-    in `folder`. Raises Failure."""
+    in `folder`. `wal`: the positions that it is expected to replay. Raises Failure."""
     server = start(data)
     seen, since = "", time.monotonic()
+    meter = Meter(log, "replaying WAL", len(wal), interval=5)
     while subprocess.run(["pg_isready", "--quiet", HOST_OPTION]).returncode != 0:
         try:
             require_disk_space(data)
@@ -52,7 +54,7 @@ def replay(data: str, folder: str, log: Log) -> Server:
         positions = re.findall(r"current LSN: ([0-9A-F/]+)", output)
         if positions and positions[-1] != seen:
             seen, since = positions[-1], time.monotonic()
-            log(f"replaying WAL, at {seen}")
+            meter.update(position(seen) - wal.start)
         has_failed = ended or time.monotonic() - since > 600
         if has_failed:
             stop(server)
@@ -71,7 +73,7 @@ def replay(data: str, folder: str, log: Log) -> Server:
             raise Failure(
                 "PostgreSQL did not reach the recovery target:\n" + "\n".join(errors[-6:] or output.splitlines()[-6:])
             )
-        time.sleep(0.1)
+        time.sleep(0.1 + len(output) / 1e6)  # the log has a line for each WAL file
     return server
 
 
@@ -116,6 +118,8 @@ def start(data: str) -> Server:
         "archive_mode": "off",
         "hba_file": access,
         "ident_file": f"{data}/pg_ident.conf",
+        # The result is synced once, before it is used. After a crash, a restore compares all files with the backup again.
+        "fsync": "off",
         "hot_standby": "off",
         "event_triggers": "off",
         "max_prepared_transactions": prepared,

@@ -4,6 +4,8 @@ import datetime
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from repository import restore_test_of
+
 DAY = 86400
 WEEKDAYS = ["monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"]
 
@@ -16,6 +18,20 @@ def last_scheduled(schedule: str, now: float) -> float:
     while day.timestamp() > now or (weekday and WEEKDAYS[day.weekday()] != weekday[0]):
         day -= datetime.timedelta(days=1)
     return day.timestamp()
+
+
+def is_test_due(backups: Sequence[Mapping[str, Any]], schedule: Mapping[str, Any], now: float) -> bool:
+    """Whether the newest backup needs a restore test."""
+    if "proof" in backups[-1].get("annotation", {}):
+        return False
+    if "test" not in schedule:
+        return True
+    for backup in reversed(backups):
+        if result := restore_test_of(backup):
+            return result["at"] < last_scheduled(schedule["test"], now)
+        if backup.get("annotation", {}).get("test") == "failed":
+            break
+    return True
 
 
 def due_backup(
@@ -35,7 +51,7 @@ def due_backup(
 
     if newest("full") == 0 or newest("full") < last_scheduled(schedule["full"], now):
         return "full"
-    is_tested = "proof" in backups[-1].get("annotation", {})
+    is_tested = not is_test_due(backups, schedule, now)
     if failures > 1 and not is_tested and newest("full") < now - DAY:
         return "full"
     if chain_broken or (failures > 0 and is_tested):

@@ -59,6 +59,13 @@ def query_column(stanza: str, query: str, **overrides: str) -> list[Any]:
         return first_column(connection, query)
 
 
+def archive_timeout(stanza: str) -> str:
+    """The pgBackRest option for how long to wait for archiving, and for a standby: a minute, and three seconds for each GB. A backlog of
+    some minutes must not fail a backup that has taken hours."""
+    (size,) = query_column(stanza, "select pg_tablespace_size('pg_default')")
+    return f"--archive-timeout={min(60 + 3 * size // 10**9, 1500)}"  # below pgBackRest's db-timeout
+
+
 def first_column(connection: Any, query: str) -> list[Any]:
     """Runs a query and returns its first column."""
     with connection.cursor() as cursor:

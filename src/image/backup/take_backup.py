@@ -11,10 +11,11 @@ from attempts import attempt, read_state, write_state
 from direct_access import require_delete_permission, require_reachable
 from last_scan import record_scan
 from ownership import claim_repository
-from pgbackrest import EMPTIED, FEW_PROCESSES, NEW, explain_error, list_files, megabytes, pgbackrest
-from programs import Failure, Log, is_running_with
+from pgbackrest import EMPTIED, NEW, background_processes, explain_error, list_files, megabytes, pgbackrest
+from programs import Failure, Log, processes_with
+from progress import Meter
 from repository import info, newest_label, raw_info
-from stanza_servers import connect, has_other_database, require_server
+from stanza_servers import archive_timeout, connect, has_other_database, require_server
 from timeline_conflict import Conflict, format_minute, raise_if_unresolved, read_conflict, write_conflict
 from wal import EMPTY_COMMIT, NEW_HISTORY
 from wal_retention import advance_archive_slots
@@ -49,19 +50,26 @@ def take_backup(stanza: str, kind: str, log: Log) -> None:
     done = threading.Event()
 
     def progress() -> None:
-        while not done.wait(2):
+        meter = Meter(log, "backup")
+        while not done.wait(2 if time.monotonic() - meter.started < 60 else 10):
             try:
                 lock = raw_info(stanza)["status"].get("lock", {}).get("backup", {})
             except Failure:
                 return  # the backup reports the error
             if lock.get("size"):
-                log(f"backup: {100 * lock.get('size-cplt', 0) // lock['size']} % of {megabytes(lock['size'])}")
+                meter.total = lock["size"]
+                meter.update(lock.get("size-cplt", 0))
 
     reporter = threading.Thread(target=progress, daemon=True)
     reporter.start()
     try:
         annotation = [f"--annotation={NEW_HISTORY}={format_minute(conflict.since)}"] if conflict else []
-        run_backup(stanza, kind, [BY_CHECKSUM, *annotation, FEW_PROCESSES], log)
+        run_backup(
+            stanza,
+            kind,
+            [BY_CHECKSUM, *annotation, f"--process-max={background_processes()}", archive_timeout(stanza)],
+            log,
+        )
     finally:
         done.set()
         reporter.join()
@@ -125,7 +133,7 @@ def forget_stanza(stanza: str) -> None:
     pgbackrest(stanza, "stop", "--force")
     with attempt(stanza, lambda _what: None):
         # Child processes of the stopped backup may still be writing.
-        while is_running_with(f"--stanza={stanza}"):
+        while processes_with(f"--stanza={stanza}"):
             time.sleep(0.1)
         delete_stanza(stanza)
         print("forgotten", flush=True)

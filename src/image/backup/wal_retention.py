@@ -1,6 +1,7 @@
 """Advances the archive slot on each node (see `archive_slot`) as WAL arrives in the repository."""
 
 import contextlib
+import functools
 from collections.abc import Iterator
 from typing import Any
 
@@ -10,7 +11,7 @@ from pgbackrest import push_file
 from programs import Failure
 from psycopg2 import extras
 from recovery_window import PrimaryState
-from repository import archive_entries, archive_entries_since, info, read_history
+from repository import archive_entries, archive_entries_since, raw_info, read_history
 from stanza_servers import Unreachable, addresses, connect, query_column
 from wal import ARCHIVE_SLOT, SEGMENT, as_lsn, is_wal_file, segment
 
@@ -18,18 +19,20 @@ from wal import ARCHIVE_SLOT, SEGMENT, as_lsn, is_wal_file, segment
 def advance_archive_slots(stanza: str) -> PrimaryState | None:
     """Has the slot on each reachable node retain exactly the unarchived WAL. Returns the primary's state, if there is one. Raises Failure."""
     primary = None
+    read_info = functools.cache(lambda: raw_info(stanza))
     for address in addresses(stanza):
         with contextlib.suppress(Unreachable), replicator(stanza, address) as cursor:
             ensure_archive_slot(cursor)
             state = read_slot_state(cursor)
             since, current = state.restart_lsn // SEGMENT, state.end // SEGMENT
-            first = min(first_missing(info(stanza), state.timeline, since), current) if since < current else since
+            first = min(first_missing(read_info(), state.timeline, since), current) if since < current else since
             if first > since:
                 cursor.execute(f"select pg_replication_slot_advance('{ARCHIVE_SLOT}', '{as_lsn(first * SEGMENT)}')")
             if state.is_primary:
                 pending = next_to_archive(stanza, state.timeline, address) if first < current else first
                 primary = PrimaryState(state.timeline, max(first, pending))
-                archive_history(stanza, state.timeline, address)
+                if state.timeline > 1:
+                    archive_history(read_info(), state.timeline, address)
     return primary
 
 
@@ -42,11 +45,9 @@ def next_to_archive(stanza: str, timeline: int, address: dict[str, str]) -> int:
     return max((segment(name) + 1 for name in done if int(name[:8], 16) == timeline), default=0)
 
 
-def archive_history(stanza: str, timeline: int, address: dict[str, str]) -> None:
+def archive_history(stanza_info: dict[str, Any], timeline: int, address: dict[str, str]) -> None:
     """Archives a timeline's history file if it is missing. A repository created after the promotion never got it, and recovery needs it."""
-    if timeline == 1:
-        return
-    stanza_info = info(stanza)
+    stanza = stanza_info["name"]
     if not stanza_info["archive"]:
         return
     if f"{timeline:08X}.history" not in archive_entries(stanza_info):

@@ -7,6 +7,7 @@ import signal
 import subprocess
 import sys
 import time
+from collections.abc import Callable
 
 from files import read_text
 
@@ -22,7 +23,7 @@ def kill_orphaned_backends() -> None:
                 os.kill(int(os.path.basename(path)), signal.SIGKILL)
 
 
-def run_as_init(sidecar_command: list[str]) -> None:
+def run_as_init(sidecar_command: list[str], before_stop: Callable[[], None] = lambda: None) -> None:
     """Forks, and returns only in the child. The parent forwards signals, reaps orphans, keeps the sidecar running, and exits with the
     child's exit code."""
     child = os.fork()
@@ -35,8 +36,12 @@ def run_as_init(sidecar_command: list[str]) -> None:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(each, signum)
 
+    def stop(signum: int, _frame: object) -> None:
+        before_stop()
+        os.kill(child, signum)
+
     for each in (signal.SIGTERM, signal.SIGINT):
-        signal.signal(each, lambda signum, _frame: os.kill(child, signum))
+        signal.signal(each, stop)
     signal.signal(signal.SIGHUP, reload)
     while True:
         process, status = os.wait()

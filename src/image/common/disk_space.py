@@ -14,7 +14,7 @@ class NoDiskSpace(Failure):
     def __init__(self, needed: int, reserve: int, free: int) -> None:
         need = f"it needs {needed / 10**6:.0f} MB" if needed else "it is still growing"
         rest = f"{reserve / 10**6:.0f} MB are reserved, and {free / 10**6:.0f} MB are free"
-        super().__init__(f"no disk space for a copy: {need}, {rest}")
+        super().__init__(f"no disk space for a copy: {need}, {rest}", "no room")
         self.needed = needed
 
 

@@ -11,6 +11,8 @@ import threading
 from collections.abc import Callable
 from typing import Any
 
+from progress import Meter
+
 Log = Callable[[str], None]
 
 # For PGOPTIONS. The timeouts that a cluster sets for its clients must not apply to a backup or a rewind, whose duration depends on the size
@@ -35,6 +37,20 @@ def execute(*command: str, **options: Any) -> subprocess.CompletedProcess[str]:
     return subprocess.run(command, capture_output=True, text=True, errors="replace", **options)
 
 
+def execute_cancellable(check_cancelled: Callable[[], None], *command: str) -> subprocess.CompletedProcess[str]:
+    """Like `execute`. Calls `check_cancelled` every ten seconds, and terminates the program if that raises an exception."""
+    pipe = subprocess.PIPE
+    with subprocess.Popen(command, stdout=pipe, stderr=pipe, text=True, errors="replace") as process:
+        try:
+            while True:
+                with contextlib.suppress(subprocess.TimeoutExpired):
+                    output = process.communicate(timeout=10)
+                    return subprocess.CompletedProcess(command, process.returncode, *output)
+                check_cancelled()
+        finally:
+            process.kill()
+
+
 def run(*command: str, **options: Any) -> str:
     """Runs a command and returns its stdout. Raises Failure if the exit code is not 0."""
     result = execute(*command, **options)
@@ -44,11 +60,11 @@ def run(*command: str, **options: Any) -> str:
     return result.stdout
 
 
-def run_with_progress(log: Log, step: str, *command: str) -> None:
-    """Runs a program that copies a database and prints percentages on stderr. Logs `step` at the start, and again with each new percentage.
-    Raises Failure."""
-    tail, logged = collections.deque(maxlen=10), step
-    log(logged)
+def run_with_progress(meter: Meter, *command: str) -> str:
+    """Runs a program that copies a database, and prints its progress on stderr: kilobytes, or percentages of `meter.total`. Returns its
+    last other lines. Raises Failure."""
+    tail = collections.deque[str](maxlen=60)
+    meter.log(meter.step)
     with subprocess.Popen(
         command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True, errors="replace"
     ) as process:
@@ -59,11 +75,13 @@ def run_with_progress(log: Log, step: str, *command: str) -> None:
         sweeper.start()
         try:
             for line in process.stderr:
-                tail.append(line)
-                percent = re.search(r"(\d+)(\.\d+)?%", line)
-                if percent and logged != f"{step}: {percent[1]} %":
-                    logged = f"{step}: {percent[1]} %"
-                    log(logged)
+                if kilobytes := re.match(r" *(\d+)/(\d+) kB", line):
+                    meter.total = 1024 * int(kilobytes[2])
+                    meter.update(1024 * int(kilobytes[1]))
+                elif percent := re.search(r"([\d.]+)%\)", line):
+                    meter.update(int(meter.total * float(percent[1]) / 100))
+                elif line.strip() and not re.match(r"(P\d+ +)?(DETAIL|INFO): \S", line):  # pgBackRest's log levels
+                    tail.append(line)
         except BaseException:
             process.kill()
             raise
@@ -72,7 +90,8 @@ def run_with_progress(log: Log, step: str, *command: str) -> None:
     if process.returncode < 0:
         tail.append(f"{command[0]} was killed by signal {-process.returncode}")
     if process.returncode != 0:
-        raise Failure("".join(tail).strip())
+        raise Failure("".join(list(tail)[-10:]).strip(), output="".join(tail))
+    return "".join(tail)
 
 
 def kill_orphaned_children(process: subprocess.Popen[str], pipe: int) -> None:
@@ -93,10 +112,11 @@ def find(pattern: str, text: str) -> str:
     return found[1]
 
 
-def is_running_with(argument: str) -> bool:
-    """Whether any process in this container has this command-line argument."""
-    for path in glob.glob("/proc/[0-9]*/cmdline"):
-        with contextlib.suppress(OSError), open(path, "rb") as file:  # the process may have exited
+def processes_with(argument: str) -> list[int]:
+    """The pids of the processes in this container that have this command-line argument."""
+    found = []
+    for path in glob.glob("/proc/[0-9]*"):
+        with contextlib.suppress(OSError), open(f"{path}/cmdline", "rb") as file:  # the process may have exited
             if argument.encode() in file.read().split(b"\0"):
-                return True
-    return False
+                found.append(int(os.path.basename(path)))
+    return found

@@ -1,6 +1,6 @@
 """Swaps restored data in for an in-place restore. The nodes' volumes are mounted below /volumes, and no server runs on them.
 
-exchange.py discard            removes restored data that was not put into use
+exchange.py discard [NODE…]    removes restored data that was not put into use, except large partial copies on these nodes, which it prints
 exchange.py remove NODE        removes the data of a node that will be cloned again
 exchange.py swap NODE KEPT     swaps the restored data in, keeps the old data as KEPT, and prints `kept` if there was any
 """
@@ -9,17 +9,24 @@ import glob
 import os
 import shutil
 import sys
+from collections.abc import Sequence
 
 import tablespaces
 from files import rename_folder
 from programs import run
 
+WORTH_RESUMING = 10**8  # bytes
 
-def discard() -> None:
+
+def discard(resumable: Sequence[str]) -> None:
     for data in glob.glob("/volumes/*/restored"):
         tablespaces.remove_data(data)
     for unfinished in glob.glob("/volumes/*/restored.restoring"):
-        shutil.rmtree(unfinished)
+        node = unfinished.split("/")[2]
+        if node in resumable and int(run("du", "-sb", unfinished).split()[0]) >= WORTH_RESUMING:
+            print(node)
+        else:
+            shutil.rmtree(unfinished)
 
 
 def remove(volume: str) -> None:
@@ -48,7 +55,7 @@ def swap(volume: str, name: str) -> None:
 
 def main(command: str, *arguments: str) -> None:
     if command == "discard":
-        discard()
+        discard(arguments)
     elif command == "remove":
         remove(f"/volumes/{arguments[0]}")
     elif command == "swap":

@@ -3,7 +3,7 @@
 pg_basebackup.
 
 The copy stays next to the data directory until every file is verified, so the data directory is never half a copy. `clone.json` records
-what was verified, and PROGRESS has the current step. A reserve of disk space is left free, and failures back off exponentially.
+what was verified, and NODE_PROGRESS has the current step. A reserve of disk space is left free, and failures back off exponentially.
 """
 
 import argparse
@@ -22,13 +22,14 @@ from typing import Any
 import tablespaces
 from disk_space import NoDiskSpace, require_disk_space
 from files import rename_folder, read_text, write_text
+from pgbackrest import background_processes
 from programs import Failure, run, run_with_progress
+from progress import NODE_PROGRESS, Meter
 from repository import info
 from timeline_conflict import read_conflict
 from wal import SEGMENT, History, position
 
-PROGRESS = "/run/postgresql/clone"
-FAILURES = "/run/postgresql/clone.failures"
+FAILURES = f"{NODE_PROGRESS}.failures"
 SLOT = socket.gethostname().replace("-", "_")
 MAX_BACKOFF = 60  # seconds; shorter than the timeout of `up`
 SLOT_TIMEOUT = 5  # seconds for the primary's Patroni, which checks its slots once a second
@@ -43,7 +44,7 @@ volume = os.path.dirname(copy)
 
 
 def set_progress(step: str) -> None:
-    write_text(PROGRESS, step)
+    write_text(NODE_PROGRESS, step)
 
 
 def check_disk_and_set_progress(step: str) -> None:
@@ -113,10 +114,15 @@ def take_base_backup() -> dict[str, Any]:
     limit = [f"--max-rate={options.max_rate}"] if options.max_rate else []
     source = [f"--dbname={options.connstring}", "--checkpoint=fast", *slot_option()]
     run_with_progress(
-        check_disk_and_set_progress, "base backup", "pg_basebackup", *source, f"--pgdata={copy}", "--progress", *limit
+        Meter(check_disk_and_set_progress, "base backup", interval=0),
+        "pg_basebackup",
+        *source,
+        f"--pgdata={copy}",
+        "--progress",
+        *limit,
     )
     run_with_progress(
-        set_progress, "verifying the base backup", "pg_verifybackup", "--exit-on-error", "--progress", copy
+        Meter(set_progress, "verifying the base backup"), "pg_verifybackup", "--exit-on-error", "--progress", copy
     )
     sizes = [file["Size"] for file in json.loads(read_text(f"{copy}/backup_manifest"))["Files"]]
     return {"files": len(sizes), "bytes": sum(sizes)}
@@ -157,8 +163,12 @@ def restore_backup(needed: int) -> dict[str, Any] | None:
     os.mkdir(copy, 0o700)
     into = [f"--stanza={options.stanza}", f"--pg1-path={copy}", "--protocol-timeout=120"]
     restore_options = [*into, f"--set={backup['label']}", "--type=none", "--log-level-stderr=detail"]
+    restore_options.append(f"--process-max={max(2, background_processes())}")
     run_with_progress(
-        check_disk_and_set_progress, "restoring the newest backup", "pgbackrest", "restore", *restore_options
+        Meter(check_disk_and_set_progress, "restoring the newest backup", size, interval=0),
+        "pgbackrest",
+        "restore",
+        *restore_options,
     )
     files = sum(len(names) for _folder, _folders, names in os.walk(copy))
     for each, text in histories.items():
@@ -166,8 +176,10 @@ def restore_backup(needed: int) -> dict[str, Any] | None:
     # A standby has no restore_command, so the archived WAL is put in pg_wal. The rest is streamed from the primary.
     get = ["pgbackrest", "archive-get", *into, "--no-archive-async"]
     segment = start // SEGMENT
+    meter = Meter(check_disk_and_set_progress, "fetching WAL", position(now) - start)
     while subprocess.run([*get, name := history.file(segment), f"{copy}/pg_wal/{name}"]).returncode == 0:
         segment += 1
+        meter.update(segment * SEGMENT - start)
     _type, restart_lsn, _timeline = replication_command(f"READ_REPLICATION_SLOT {SLOT}")
     if not restart_lsn or position(restart_lsn) // SEGMENT > segment:
         raise Failure(
@@ -230,4 +242,4 @@ if __name__ == "__main__":
     finally:
         shutil.rmtree(copy, ignore_errors=True)  # a complete copy has been renamed by now
         with contextlib.suppress(FileNotFoundError):
-            os.remove(PROGRESS)
+            os.remove(NODE_PROGRESS)

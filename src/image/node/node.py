@@ -6,6 +6,7 @@ The node's name is the container's hostname, and its configuration is the direct
 
 import fcntl
 import os
+import shutil
 import socket
 import subprocess
 import sys
@@ -15,13 +16,20 @@ from typing import Any
 from container_init import run_as_init
 from files import read_text
 from programs import NO_TIMEOUTS
+from wal import SEGMENT
 
 NAME = socket.gethostname()
 CONFIG = f"/etc/postgres-cluster/{NAME}"
 DATA = "/var/lib/postgresql/data"
 LIVENESS_LOCK = f"/run/postgres-cluster/{NAME}"
+PGBACKREST = "/run/postgresql/pgbackrest"
 # Links for PATRONICTL_CONFIG_FILE and PGBACKREST_CONFIG_PATH, which are set in the image and cannot contain the node's name.
-LINKS = {"/run/postgresql/patroni": CONFIG, "/run/postgresql/pgbackrest": "/etc/postgres-cluster/archive"}
+LINKS = {
+    "/run/postgresql/patroni": CONFIG,
+    f"{PGBACKREST}/pgbackrest.conf": "/etc/postgres-cluster/archive/pgbackrest.conf",
+}
+# Seconds. Docker kills a container that has not stopped after 120.
+CHECKPOINT_TIMEOUT = 90
 
 
 def start_server(pipe: Any, command: list[str], environment: dict[str, str]) -> None:
@@ -52,23 +60,41 @@ def prepare_data_directory(data: str) -> None:
         os.remove(f"{data}/postmaster.pid")
 
 
+def checkpoint_primary() -> None:
+    """Flushes the buffers while clients still write. When Patroni is terminated, it leaves that to the shutdown, which blocks them."""
+    try:
+        if not os.path.exists(f"{DATA}/postmaster.pid") or os.path.exists(f"{DATA}/standby.signal"):
+            return
+        if shutil.disk_usage(DATA).free < SEGMENT:
+            return  # the checkpoint would crash the server
+        server = f"dbname=postgres connect_timeout=2 options='{NO_TIMEOUTS}'"
+        subprocess.run(["psql", "-Xqc", "checkpoint", server], timeout=CHECKPOINT_TIMEOUT)
+    except (OSError, subprocess.TimeoutExpired) as error:
+        print(f"stopping without a prior checkpoint: {error}", flush=True)
+
+
 if __name__ == "__main__":
     if not os.path.isdir(CONFIG):
         sys.exit(f"{CONFIG} does not exist: the container's hostname must be the name of a declared node")
     # Opened for appending, never truncated: a restored file must not lose the lock of another holder.
     lock_file = open(LIVENESS_LOCK, "ab")  # noqa: SIM115, held until this process exits
     fcntl.flock(lock_file, fcntl.LOCK_SH)
+    os.makedirs(f"{PGBACKREST}/conf.d", exist_ok=True)
     for link, target in LINKS.items():
         if not os.path.lexists(link):
             os.symlink(target, link)
     if os.getpid() == 1:
-        run_as_init(["env", f"PGOPTIONS={NO_TIMEOUTS}", "nice", "pgbackrest", "server"])
+        run_as_init(["env", f"PGOPTIONS={NO_TIMEOUTS}", "nice", "pgbackrest", "server"], checkpoint_primary)
     import patches
+    from machine_limits import MachineLimits
     from temp_file_guard import watch_temp_files
     from wal_directory import split_hard_links
 
     prepare_data_directory(DATA)
     split_hard_links(f"{DATA}/pg_wal")
     threading.Thread(target=watch_temp_files, args=(DATA,), daemon=True).start()
+    limits = MachineLimits(DATA)
+    limits.write()
+    threading.Thread(target=limits.watch, daemon=True).start()
     sys.argv[1:] = [CONFIG]
     patches.run_patroni(CONFIG, start_server)

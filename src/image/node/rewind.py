@@ -19,7 +19,8 @@ from typing import NoReturn
 
 import tablespaces
 from files import rename_folder, sync_path, read_text, write_text
-from programs import NO_TIMEOUTS, execute
+from programs import NO_TIMEOUTS, Failure, execute, run_with_progress
+from progress import NODE_PROGRESS, Meter
 from site_topology import topology
 from wal import ARCHIVE_SLOT, MESSAGE_PREFIX, SEGMENT, file_name, is_wal_file, newest_timeline, position, segment
 from wal_directory import FORCED_FAILOVERS, local_history
@@ -40,7 +41,7 @@ def main() -> None:
     data = arguments[arguments.index("-D") + 1]
     divergence = find_divergence()
     if divergence is None:
-        return finish(subprocess.run(["pg_rewind", *arguments]))
+        return finish(run_pg_rewind(arguments))
     commits = commits_after(data, *divergence)
     forced = commits != [] and (is_on_other_site() or was_forced(divergence[0]))
     # If the rewind fails, Patroni deletes the data directory. So data whose WAL cannot be examined is set aside too.
@@ -71,15 +72,15 @@ def remove_diverged_wal(folder: str, number: int) -> None:
                 os.remove(f"{folder}/{name}")
 
 
-def rewind(data: str, slot: bytes | None, diverged_segment: int) -> subprocess.CompletedProcess[bytes]:
+def rewind(data: str, slot: bytes | None, diverged_segment: int) -> bool:
     """Runs pg_rewind, and puts the slot's state back. A half-rewound directory can be neither started nor rewound again, so it has another
     name meanwhile: if either server fails, this node has no data directory, and is cloned."""
     aside = f"{data}.rewinding"
     shutil.rmtree(aside, ignore_errors=True)
     os.rename(data, aside)
     sync_path(os.path.dirname(data))
-    result = subprocess.run(["pg_rewind", *(aside if each == data else each for each in arguments)])
-    if result.returncode == 0:
+    is_rewound = run_pg_rewind([aside if each == data else each for each in arguments])
+    if is_rewound:
         remove_diverged_wal(f"{aside}/pg_wal", diverged_segment)
         if slot:
             os.makedirs(f"{aside}/{SLOT_FOLDER}", mode=0o700, exist_ok=True)
@@ -90,14 +91,27 @@ def rewind(data: str, slot: bytes | None, diverged_segment: int) -> subprocess.C
         sync_path(f"{aside}/pg_wal")
         os.rename(aside, data)  # pg_rewind has synced the rest
         sync_path(os.path.dirname(data))
-    return result
+    return is_rewound
 
 
-def finish(result: subprocess.CompletedProcess[bytes]) -> NoReturn:
-    if result.returncode == 0 and "--source-server" in arguments:
+def run_pg_rewind(options: list[str]) -> bool:
+    """Returns whether the rewind has succeeded."""
+    meter = Meter(lambda line: write_text(NODE_PROGRESS, line), "rewinding")
+    try:
+        sys.stderr.write(run_with_progress(meter, "pg_rewind", *options, "--progress"))
+        return True
+    except Failure as failure:
+        sys.stderr.write(failure.output)
+        return False
+    finally:
+        os.remove(NODE_PROGRESS)
+
+
+def finish(is_rewound: bool) -> NoReturn:
+    if is_rewound and "--source-server" in arguments:
         # The rewound server accepts connections only after a WAL record newer than its files, which an idle primary may not write for long.
         sys.stderr.write(query_source("select pg_log_standby_snapshot()").stderr)
-    sys.exit(result.returncode)
+    sys.exit(0 if is_rewound else 1)
 
 
 def query_source(query: str) -> subprocess.CompletedProcess[str]:

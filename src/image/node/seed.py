@@ -14,6 +14,7 @@ import sys
 import yaml
 from files import read_text, write_text
 from programs import Failure, run, run_with_progress
+from progress import Meter
 
 source, database = sys.argv[1:]
 DATA = "/var/lib/postgresql/data"
@@ -27,7 +28,7 @@ def take_base_backup() -> None:
     rate = yaml.safe_load(read_text("/etc/postgres-cluster/patroni.yml"))["postgresql"]["clone"].get("max-rate")
     limit = [f"--max-rate={rate}"] if rate else []
     command = ["pg_basebackup", f"--dbname={source}", f"--pgdata={COPY}", "--checkpoint=fast", "--progress", *limit]
-    run_with_progress(lambda line: print(line, flush=True), "base backup", *command)
+    run_with_progress(Meter(lambda line: print(line, flush=True), "base backup", interval=0), *command)
 
 
 def run_single_user(sql: str, **settings: str) -> None:

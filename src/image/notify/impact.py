@@ -26,6 +26,8 @@ LIMITATIONS = {
 }
 BACKUP_FAULTS = {
     "PostgresArchiveWaits": "WAL archiving is behind, so point-in-time recovery lacks the latest changes",
+    "PostgresArchiveQueueFills": "WAL archiving is behind, so point-in-time recovery lacks the latest changes",
+    "PostgresArchiveGap": "point-in-time recovery does not cover new commits until the next backup has finished",
     "PostgresBackupFails": "backups fail, and point-in-time recovery may not work",
     "no primary": "no backups are taken without a primary; point-in-time recovery ends at the last archived WAL",
 }

@@ -26,6 +26,8 @@ CAUSES: dict[str, list[str]] = {
     "PostgresSubscriptionStands": ["no primary", "no entrance"],
     "PostgresSlotNearLimit": ["node", "PostgresSubscriptionStands"],
     "PostgresArchiveWaits": ["backup", "PostgresBackupFails"],
+    "PostgresArchiveQueueFills": ["backup", "PostgresBackupFails"],
+    "PostgresArchiveGap": ["PostgresBackupFails"],
     "PostgresBackupFails": ["no primary"],
     "PostgresBackupLate": ["PostgresBackupFails"],
     "PostgresBackupUnproven": ["PostgresBackupFails", "PostgresBackupLate"],

@@ -3,8 +3,9 @@
 import math
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from decimal import ROUND_HALF_UP, Decimal
 from typing import Any, NamedTuple
+
+from units import format_bytes, format_span
 
 Limit = Mapping[str, Any]  # an entry of `limits` in config.json
 
@@ -63,19 +64,3 @@ def format_value(value: float, unit: str | None) -> str:
     if unit == "share":
         return f"{math.floor(100 * value)} %"
     return format_span(value) if unit == "seconds" else format_bytes(value)
-
-
-def format_span(value: float) -> str:
-    seconds = max(0, math.floor(value + 0.5))
-    for unit, length in (("days", 86400), ("h", 3600), ("min", 60)):
-        if seconds >= 2 * length:
-            return f"{seconds // length} {unit}"
-    return f"{seconds} s"
-
-
-def format_bytes(value: float) -> str:
-    units = ["B", "kB", "MB", "GB", "TB"]
-    power = 0 if value < 1 else min(len(units) - 1, math.floor(math.log10(value) / 3))
-    # JavaScript rounds a tie up, and Python's `format` to the even digit.
-    rounded = Decimal(value / 1000**power).quantize(Decimal("0.1" if power else "1"), ROUND_HALF_UP)
-    return f"{rounded} {units[power]}"

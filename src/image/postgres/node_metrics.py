@@ -40,6 +40,7 @@ NODE_HELP = {
     "slot_kept_ratio": "WAL retained by a slot, as a fraction of its limit; 1 if the slot is invalidated.",
     "archive_waiting_seconds": "On a primary: age of the oldest WAL file that is waiting to be archived.",
     "archive_waiting_files": "On a primary: WAL files waiting to be archived.",
+    "archive_queue_ratio": "On a primary: WAL waiting to be archived, as a fraction of the limit at which it is dropped.",
     "transactions_total": "Completed transactions, by database and result.",
     "rows_written_total": "Rows inserted, updated or deleted, by database.",
     "rows_read_total": "Rows fetched, by database.",

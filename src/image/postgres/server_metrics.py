@@ -77,6 +77,8 @@ union all select 'archive_waiting_seconds', '{}', coalesce(extract(epoch from no
   from here left join pg_ls_archive_statusdir() on name like '%%.ready' where not standby group by standby
 union all select 'archive_waiting_files', '{}', count(name)
   from here left join pg_ls_archive_statusdir() on name like '%%.ready' where not standby group by standby
+union all select 'archive_queue_ratio', '{}', count(name) * 2 ^ 24 / current_setting('postgres_cluster.archive_queue_max', true)::float8
+  from here left join pg_ls_archive_statusdir() on name ~ '^.{24}.ready' where not standby group by standby
 union all select 'transactions_total', json_build_object('database', datname, 'result', 'commit'), xact_commit from used
 union all select 'transactions_total', json_build_object('database', datname, 'result', 'rollback'), xact_rollback from used
 union all select 'rows_written_total', json_build_object('database', datname), tup_inserted + tup_updated + tup_deleted from used

@@ -15,9 +15,7 @@ from typing import Any
 from programs import Failure, execute, run
 from reachable_servers import reachable_servers
 
-# pgBackRest's parallelism: low while clients need the processors, full while a user waits for a restore.
-FEW_PROCESSES = f"--process-max={max(1, (os.cpu_count() or 1) // 4)}"
-ALL_PROCESSES = f"--process-max={os.cpu_count()}"
+CORES = len(os.sched_getaffinity(0))
 
 # Patterns in pgBackRest's errors, each with a fault code, by which `status` chooses a remedy, and a message.
 KNOWN_ERRORS = {
@@ -90,11 +88,33 @@ def bucket_error(output: str) -> Failure | None:
     return Failure(f"the bucket refuses the key{f' {key}' if key else ''}: {what}", "key")
 
 
-def read_config() -> dict[str, str]:
-    """The [global] section of pgBackRest's configuration."""
+def read_sections() -> configparser.ConfigParser:
     config, folder = configparser.ConfigParser(interpolation=None), os.environ.get("PGBACKREST_CONFIG_PATH")
     config.read([f"{folder}/pgbackrest.conf", *glob.glob(f"{folder}/conf.d/*.conf")])
+    return config
+
+
+def read_config() -> dict[str, str]:
+    """The [global] section of pgBackRest's configuration."""
+    config = read_sections()
     return dict(config["global"]) if "global" in config else {}
+
+
+def archive_option(name: str) -> int:
+    """On a node: the declared value, which the sections of all stanzas have, or else the one from `machine_limits`."""
+    config = read_sections()
+    declared = [config[each][name] for each in config if each.partition(":")[0] != "global" and name in config[each]]
+    return int(declared[0] if declared else config["global:archive-push"][name])
+
+
+def background_processes() -> int:
+    """The parallelism of work that shares the processors with clients: `backups.processes`, or a quarter of the cores."""
+    return int(read_config().get("process-max", min(max(1, CORES // 4), 16)))
+
+
+def reading_processes(cores: int) -> int:
+    """The parallelism for reading many small files. A process that reads from a bucket mostly waits."""
+    return min(4 * cores, 32) if s3_key() else cores
 
 
 def repository_location() -> str:
@@ -139,8 +159,7 @@ def pgbackrest(stanza: str, command: str, *options: str, **run_options: Any) -> 
                 raise explain_error(found["repo"][0]["status"]["message"])
         return output
 
-    # A restore cannot start again in a half-filled directory.
-    return attempt() if command == "restore" or "timeout" in run_options else with_backoff(attempt)
+    return attempt() if "timeout" in run_options else with_backoff(attempt)
 
 
 def list_files(stanza: str, path: str, *options: str, **run_options: Any) -> dict[str, Any]:

@@ -3,11 +3,16 @@
 import json
 import os
 import re
+from collections.abc import Mapping
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from direct_access import put_file
-from pgbackrest import list_files, pgbackrest, read_file
+from pgbackrest import list_files, pgbackrest, read_file, s3_key
 from wal import History, segment
+
+LARGE_ARCHIVE = 2048  # WAL files
+LISTING_PROCESSES = 8
 
 
 def raw_info(stanza: str, **run_options: Any) -> dict[str, Any]:
@@ -36,10 +41,35 @@ def newest_label(stanza_info: dict[str, Any]) -> str | None:
     return stanza_info["backup"][-1]["label"] if stanza_info["backup"] else None
 
 
+def restore_test_of(backup: Mapping[str, Any]) -> dict[str, Any]:
+    return json.loads(backup.get("annotation", {}).get("proof") or "{}")
+
+
+def has_large_archive(stanza_info: dict[str, Any]) -> bool:
+    """Whether listing all WAL files takes too long for `status`."""
+    counts = (segment(each["max"]) - segment(each["min"]) for each in stanza_info["archive"] if each.get("min"))
+    return sum(counts) > LARGE_ARCHIVE
+
+
+def list_folders(stanza: str, path: str, names: list[str]) -> dict[str, Any]:
+    """The entries of these subfolders of `path`, as `folder/name`. pgBackRest would list one folder after the other."""
+    with ThreadPoolExecutor(LISTING_PROCESSES) as pool:
+        listings = zip(names, pool.map(lambda name: list_files(stanza, f"{path}/{name}"), names), strict=True)
+        return {f"{folder}/{name}": entry for folder, files in listings for name, entry in files.items()}
+
+
+def list_archive(stanza: str, path: str, in_parallel: bool) -> dict[str, Any]:
+    if not in_parallel:
+        return list_files(stanza, path, "--recurse")
+    top = list_files(stanza, path)
+    return top | list_folders(stanza, path, [name for name in top if re.fullmatch("[0-9A-F]{16}", name)])
+
+
 def archived_files(stanza_info: dict[str, Any]) -> dict[str, Any]:
     """All files in the stanza's archive, by path. Each archive ID is listed by name: not every bucket lists a folder that has only folders."""
     stanza, ids = stanza_info["name"], [each["id"] for each in stanza_info["archive"]]
-    folders = {each: list_files(stanza, f"archive/{stanza}/{each}", "--recurse") for each in ids}
+    in_parallel = bool(s3_key()) and has_large_archive(stanza_info)
+    folders = {each: list_archive(stanza, f"archive/{stanza}/{each}", in_parallel) for each in ids}
     return {f"{each}/{path}": entry for each, files in folders.items() for path, entry in files.items()}
 
 

@@ -4,8 +4,9 @@ import { containerOf } from "../../docker/clusterContainers.ts";
 import type { Container } from "../../docker/container.ts";
 import { RecoveryTargetNotCovered, runRestore } from "../../features/backups/runRestore.ts";
 import { isMultiHost, nameOnHost } from "../../model/addresses.ts";
-import { type ClusterPlan, clientScope } from "../../model/clusterPlan.ts";
+import { type ClusterPlan, clientScope, dockerCommand } from "../../model/clusterPlan.ts";
 import { type ClusterSpec, stackConfigPath } from "../../model/clusterSpec.ts";
+import { paths } from "../../model/paths.ts";
 import { otherVersionOf, versionOf, versions } from "../../model/postgres/versions.ts";
 import { planCluster } from "../../plan/planCluster.ts";
 import { loadSpecFromFile, readStackFile } from "../../plan/stackFile/fromFile.ts";
@@ -117,14 +118,17 @@ async function restoreVersion(options: RestoreOptions, target: RecoveryTarget | 
   const { plan, image } = context;
   const primaries = await readPrimaries(plan);
   const seedNodes = await chooseSeedNodes(plan, image, primaries);
-  if (inPlace) await discardRestored(plan, image); // left by an attempt that was killed
+  if (inPlace) await discardRestored(plan, image, seedNodes); // left by an attempt that was killed
   const run = { ...context, options, target, seedNodes };
   let emptyStanzas: readonly string[] = [];
   const interruption = await interruptibly(async (interrupted) => {
     try {
       emptyStanzas = await restoreScopes(run, interrupted);
     } catch (error) {
-      if (inPlace) await discardRestored(plan, image);
+      for (const node of inPlace ? await discardRestored(plan, image, seedNodes) : []) {
+        const remove = `${dockerCommand(plan, "exec", node)} rm -r ${paths.dataVolume}/restored.restoring`;
+        say(`The next restore reuses the files that were copied to ${node}. To delete them instead: ${remove}`);
+      }
       if (interrupted.aborted) say(`Interrupted. ${as ? retryAdvice(as) : "Nothing was changed."}`);
       else if (error instanceof RecoveryTargetNotCovered)
         throw error; // `restore` may try another version
@@ -273,7 +277,7 @@ async function restoreScopes(run: RestoreRun, interrupted: AbortSignal): Promise
     const reached = await runRestore(job.container, [stanza, data, ...recovery], report, findVersions);
     if (receiver && reached !== null) {
       report(`transferring the restored data to host ${node.host}`);
-      await transferData(job.container, volumeJob, data);
+      await transferData(job.container, volumeJob, data, report);
     }
     if (reached === null) {
       if (inPlace) emptyStanzas.push(scope.stanza);

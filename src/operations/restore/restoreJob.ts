@@ -15,6 +15,7 @@ import { stackLabels } from "../../pulumi/ownership.ts";
 import type { Prepared } from "../../pulumi/prepared.ts";
 import { capturePulumi } from "../../pulumi/runPulumi.ts";
 import { commandLine } from "../../util/commandLine.ts";
+import { startMeter } from "../../util/meter.ts";
 import { UserError } from "../../util/userError.ts";
 import { retryAdvice } from "./restoredStack.ts";
 
@@ -95,13 +96,25 @@ export async function startReceiverJob(restore: RestoreContext, node: NodePlan):
 }
 
 /** Moves restored data from the backup host to the node's host. */
-export async function transferData(job: Container, volumeJob: Container, folder: string): Promise<void> {
+export async function transferData(
+  job: Container,
+  volumeJob: Container,
+  folder: string,
+  report: (line: string) => void,
+): Promise<void> {
   const [name, partial] = [basename(folder), `${folder}.restoring`];
   const receive = `rm -rf ${partial} && mkdir ${partial} && tar -C ${partial} -xf - && sync -f ${partial} && mv ${partial}/${name} ${folder} && rmdir ${partial} && sync ${folder} && echo whole`;
+  const size = Number.parseInt(await job.run(["du", "-sb", folder]), 10);
   const [from, to] = await Promise.all([
     job.open(["tar", "-C", mountPath, "-cf", "-", name]),
     volumeJob.open(["sh", "-c", receive]),
   ]);
+  const describe = startMeter();
+  let sent = 0;
+  from.output.on("data", ({ length }) => {
+    sent += length;
+  });
+  using _timer = setInterval(() => report(`transferring: ${describe(sent, size)}`), 10_000);
   const [answer] = await Promise.all([text(to.output), pipeline(from.output, to.input)]);
   if (answer.trim() !== "whole")
     throw new UserError(

@@ -31,9 +31,14 @@ export async function chooseSeedNodes(plan: ClusterPlan, image: string, primarie
   return plan.scopes.map(({ name, nodes }, index) => primaries[index]?.name ?? newest.get(name) ?? nodes[0]!);
 }
 
-/** Removes restored data that was never swapped in. */
-export async function discardRestored(plan: ClusterPlan, image: string): Promise<void> {
-  await onEachHost(plan, "discard", image, (job) => job.run([...swapProgram, "discard"]));
+/** Removes restored data that was never swapped in. Returns those of `resumable` that keep a partial copy for the next attempt. */
+export async function discardRestored(
+  plan: ClusterPlan,
+  image: string,
+  resumable: readonly string[] = [],
+): Promise<string[]> {
+  const kept = await onEachHost(plan, "discard", image, (job) => job.run([...swapProgram, "discard", ...resumable]));
+  return kept.flatMap((output) => output.split("\n")).filter(Boolean);
 }
 
 /**

@@ -10,7 +10,7 @@ import type { Container } from "../../docker/container.ts";
 import { withoutNewLibraries } from "../../features/databases/libraries.ts";
 import { isMultiHost } from "../../model/addresses.ts";
 import type { Declared } from "../../model/change.ts";
-import type { ClusterPlan } from "../../model/clusterPlan.ts";
+import { bindMountsOf } from "../../model/clusterPlan.ts";
 import { changesHostsKey } from "../../pulumi/state.ts";
 import { refusePortConflicts } from "../../reconcile/restartContainers.ts";
 import { userMessage } from "../../util/userError.ts";
@@ -51,10 +51,11 @@ async function validateEdit(
 ): Promise<undefined> {
   const { stack, nodes } = spec;
   const [oldSettings, newSettings] = [applied.plan, plan].map(({ scopes }) => parse(scopes[0]!.settings));
-  const foldersOf = ({ containers }: ClusterPlan) => containers.flatMap(({ folder = [] }) => folder);
-  const known = new Set(foldersOf(applied.plan).map(({ host }) => host));
+  const known = new Set(bindMountsOf(applied.plan.containers).map(({ host }) => host));
   // On another host, `up` checks the folder.
-  const folders = isMultiHost(plan) ? [] : foldersOf(plan).filter(({ host }) => !known.has(host) && existsSync(host));
+  const folders = isMultiHost(plan)
+    ? []
+    : bindMountsOf(plan.containers).filter(({ host }) => !known.has(host) && existsSync(host));
   if (!isDeepStrictEqual(oldSettings, newSettings)) {
     const parameters = withoutNewLibraries(newSettings.postgresql.parameters, applied.spec);
     await validateSettings(parameters, { stack, image, resources: nodes[0]!.resources, engine: container.engine });

@@ -1,3 +1,4 @@
+import { derivedParameters } from "../../cluster/config/settings.ts";
 import { type Change, type Cost, change, type Declared, markAccessLoss } from "../../model/change.ts";
 import { parametersOf } from "../../model/guarantees.ts";
 import { formatNumber, parseNumber, standbyLimits } from "../../model/keys/parameters.ts";
@@ -20,7 +21,8 @@ export function parameterChanges(before: Declared, after: Declared, node: string
     if (name === "archive_command") return []; // the backups feature reports this change
     const { unit, boot = "its default", context } = findParameter(after.spec, name) ?? {};
     const numberOf = (value: string) => parseNumber(value, unit);
-    const defaultValue = unit && boot ? formatNumber(Number(boot), unit) : boot;
+    const bootValue = unit && boot ? formatNumber(Number(boot), unit) : boot;
+    const defaultValue = derivedParameters.includes(name) ? "derived from the disk" : bootValue;
     const [was, is] = [old[name] ?? defaultValue, current[name] ?? defaultValue];
     if (was === is || (numberOf(was) !== undefined && numberOf(was) === numberOf(is))) {
       // Another edit, such as a new slot, can make an old value risky.

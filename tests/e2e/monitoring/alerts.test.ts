@@ -112,6 +112,8 @@ async function contradictions(): Promise<readonly string[]> {
 const simulated: Readonly<Record<string, readonly [series: string, bad: number, good: number]>> = {
   PostgresUnknown: ["postgres_cluster_unknown_seconds", 300, 0],
   PostgresTwoPrimaries: ['patroni_primary{cluster="c", scope="c", instance="INSTANCE"}', 1, 0],
+  PostgresArchiveGap: ["postgres_cluster_archive_gap", 1, 0],
+  PostgresArchiveQueueFills: ["postgres_cluster_archive_queue_ratio", 0.6, 0],
   PostgresBackupFails: ["postgres_cluster_backup_failures", 3, 0],
   PostgresBackupLate: ["postgres_cluster_backup_late_seconds", 8000, 0],
   PostgresBackupUnproven: ["postgres_cluster_backup_unproven_seconds", 700_000, 60],

@@ -22,7 +22,7 @@ class Waiting(unittest.TestCase):
         self.wal = f"{folder.name}/pg_wal"
         os.makedirs(f"{self.wal}/archive_status")
         config = f"{folder.name}/pgbackrest.conf"
-        self.write(config, b"[global]\narchive-push-queue-max=1000\n")
+        self.write(config, b"[global:archive-push]\narchive-push-queue-max=1000\n")
         environment = mock.patch.dict(os.environ, PGBACKREST_CONFIG_PATH=folder.name)
         environment.start()
         self.addCleanup(environment.stop)

@@ -118,14 +118,14 @@ class DiskSpace(unittest.TestCase):
 
 
 class Remembered(unittest.TestCase):
-    def missing(self, earlier: list[str], now: list[str]) -> list[str]:
+    def missing(self, earlier: list[str], now: list[str], files: int = 5) -> list[str]:
         notes = {"shop": {}, "shop.look": {"newest": "first", "missing": earlier, "lead": [2, 5]}}
         with mock.patch.multiple(
             backup_status,
             read_schedule=lambda: {"stanzas": ["shop"]},
             read_state=notes.get,
             read_scan=lambda _: notes["shop.look"],
-            info=lambda _: {},
+            info=lambda _: {"archive": [{"min": wal.file_name(1, 1), "max": wal.file_name(1, files)}]},
             newest_label=lambda _: "first",
             scan_repository=lambda *_: {"missing": now},
             **dict.fromkeys(("require_reachable", "newest_wal", "archived_at", "read_conflict"), lambda *_: None),
@@ -135,6 +135,9 @@ class Remembered(unittest.TestCase):
     def test_a_scan_with_missing_files_is_repeated_before_it_is_reported(self) -> None:
         self.assertEqual(self.missing(["1 WAL file"], []), [])
         self.assertEqual(self.missing(["1 WAL file"], ["2 WAL files"]), ["2 WAL files"])
+
+    def test_a_large_archive_is_never_listed_for_a_report(self) -> None:
+        self.assertEqual(self.missing(["1 WAL file"], [], files=130_000), ["1 WAL file"])
 
     def test_otherwise_the_last_scan_is_enough(self) -> None:
         self.assertEqual(self.missing([], ["1 WAL file"]), [])

@@ -62,7 +62,7 @@ class Metrics(unittest.TestCase):
         schedule = {"full": "thursday 02:00", "differential": "02:00"}
         now = two_o_clock + 2 * day + 30
         values = {each.name: each.value for each in stanza_metrics("s", found, schedule, now)}
-        self.assertEqual(values["backup_late_seconds"], 30)
+        self.assertEqual(values["backup_late_seconds"], 20)  # due for 30 s, and a backup takes 10
         self.assertEqual(values["backup_proven_timestamp_seconds"], two_o_clock + 60)
         self.assertEqual(values["backup_timestamp_seconds"], two_o_clock + day + 11)
         none = {each.name: each.value for each in stanza_metrics("s", {}, schedule, now)}

@@ -4,6 +4,7 @@ import time
 import unittest
 
 from programs import Failure, find, run_with_progress
+from progress import Meter
 from wal import position
 
 
@@ -20,17 +21,17 @@ class Programs(unittest.TestCase):
     def test_follow_does_not_wait_for_the_child_of_a_program_that_was_killed(self) -> None:
         began = time.monotonic()
         with self.assertRaisesRegex(Failure, "sh was killed by signal 9"):
-            run_with_progress(lambda _: None, "copy", "sh", "-c", "sleep 20 & kill -9 $$")
+            run_with_progress(Meter(lambda _: None, "copy"), "sh", "-c", "sleep 20 & kill -9 $$")
         self.assertLess(time.monotonic() - began, 20)
 
     def test_follow_ends_a_program_that_is_given_up(self) -> None:
         def log(what: str) -> None:
-            if what == "copy: 5 %":
+            if what == "copy: 5 % of 100 B":
                 raise Failure("no disk space")
 
         began = time.monotonic()
         with self.assertRaisesRegex(Failure, "no disk space"):
-            run_with_progress(log, "copy", "sh", "-c", "sleep 20 & echo 5% >&2; wait")
+            run_with_progress(Meter(log, "copy", 100, interval=0), "sh", "-c", "sleep 20 & echo '(5%)' >&2; wait")
         self.assertLess(time.monotonic() - began, 20)
 
 

@@ -66,7 +66,10 @@ class Rewinding(unittest.TestCase):
                 file.write(f"#!/bin/sh\n{script}\n")
             os.chmod(file.name, 0o700)
             path = mock.patch.dict(os.environ, PATH=f"{programs}:{os.environ['PATH']}")
-            with path, mock.patch.object(rewind, "arguments", ["-D", f"{volume}/data"]):
+            with (
+                path,
+                mock.patch.multiple(rewind, arguments=["-D", f"{volume}/data"], NODE_PROGRESS=f"{volume}/progress"),
+            ):
                 rewind.rewind(f"{volume}/data", slot, 3)
             return sorted(glob.glob("**", root_dir=volume, recursive=True))
 

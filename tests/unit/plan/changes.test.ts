@@ -26,10 +26,10 @@ test("a new stack file creates a cluster, and deleting one is refused", () => {
 
 test("a changed default in the code is a change, too", () => {
   const before = declared({});
-  const scopes = before.plan.scopes.map((scope) => ({ ...scope, settings: scope.settings.replace("4GB", "2GB") }));
+  const scopes = before.plan.scopes.map((scope) => ({ ...scope, settings: scope.settings.replace("60s", "90s") }));
   const after = { ...before, plan: { ...before.plan, scopes } };
   expect(compareDeclarations(before, after).list).toMatchObject([
-    { cost: "reload", text: "max_slot_wal_keep_size = 2GB (was 4GB)" },
+    { cost: "reload", text: "archive_timeout = 90s (was 60s)" },
   ]);
 });
 
