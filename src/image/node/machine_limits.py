@@ -1,5 +1,6 @@
 """Derives this node's WAL limits from its disk, and keeps them current (ADR 0095). Declared values take precedence."""
 
+import configparser
 import contextlib
 import os
 import shutil
@@ -62,17 +63,24 @@ class MachineLimits:
         limit = wal_limit(disk.total, disk.free, self.wal_bytes())
         if not self.limit <= limit <= 1.25 * self.limit:  # the free space always varies a little
             self.limit = limit
-        archiving = f"archive-push-queue-max={self.limit}\nprocess-max={max(2, background_processes())}\n"
-        folder = os.environ["PGBACKREST_CONFIG_PATH"]
-        write_if_changed(f"{folder}/conf.d/limits.conf", f"[global:archive-push]\n{archiving}")
         parameters = {
             "max_slot_wal_keep_size": f"{self.limit // GB}GB",
             "max_wal_size": f"{max_wal_size(self.limit) // GB}GB",
-            # For metrics and commands to read.
-            "postgres_cluster.archive_queue_max": archive_option("archive-push-queue-max"),
-            "postgres_cluster.archive_processes": archive_option("process-max"),
         }
+        # A damaged pgbackrest.conf must not keep the server from starting. `status` reports that file, and `up` rewrites it.
+        with contextlib.suppress(configparser.Error, ValueError):
+            parameters |= self.write_archive_limits()
         return write_if_changed(PARAMETERS, "".join(f"{name} = {value}\n" for name, value in parameters.items()))
+
+    def write_archive_limits(self) -> dict[str, str]:
+        """Returns the values that apply, as parameters for metrics and commands to read."""
+        archiving = f"archive-push-queue-max={self.limit}\nprocess-max={max(2, background_processes())}\n"
+        folder = os.environ["PGBACKREST_CONFIG_PATH"]
+        write_if_changed(f"{folder}/conf.d/limits.conf", f"[global:archive-push]\n{archiving}")
+        return {
+            "postgres_cluster.archive_queue_max": str(archive_option("archive-push-queue-max")),
+            "postgres_cluster.archive_processes": str(archive_option("process-max")),
+        }
 
     def wal_bytes(self) -> int:
         with contextlib.suppress(FileNotFoundError):

@@ -1,15 +1,18 @@
 """Run by image.test.ts."""
 
 import itertools
+import os
 import sys
 import tempfile
 import time
 import unittest
+from pathlib import Path
 from typing import Any
 from unittest import mock
 
 with mock.patch.dict(sys.modules, psycopg2=mock.MagicMock(), psutil=mock.MagicMock(), yaml=mock.MagicMock()):
     import attempts
+    import machine_limits
     from backoff import Backoff, Failure
     from machine_limits import GB, max_wal_size, wal_limit
     from progress import Meter
@@ -29,6 +32,17 @@ class Limits(unittest.TestCase):
             while wal < (limit := wal_limit(1000 * GB, free * GB - nodes * wal, wal)) + max_wal_size(limit):
                 wal += GB // 4
             self.assertLess(nodes * wal, (free - 4) * GB)
+
+    def test_do_not_depend_on_an_intact_pgbackrest_configuration(self) -> None:
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (folder / "conf.d").mkdir()
+        self.enterContext(mock.patch.dict(os.environ, PGBACKREST_CONFIG_PATH=str(folder)))
+        self.enterContext(mock.patch.object(machine_limits, "PARAMETERS", str(folder / "limits")))
+        for content, is_intact in ((b"\0\0", False), (b"\xff", False), (b"[global]\n", True)):
+            (folder / "pgbackrest.conf").write_bytes(content)
+            machine_limits.MachineLimits(str(folder / "data")).write()
+            self.assertIn("max_slot_wal_keep_size", (folder / "limits").read_text())
+            self.assertEqual("archive_queue_max" in (folder / "limits").read_text(), is_intact)
 
 
 class Timed(unittest.TestCase):
