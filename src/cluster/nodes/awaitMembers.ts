@@ -116,7 +116,7 @@ export function countClones(): (member: Pick<Member, "name" | "state">) => void 
     if (state !== "creating replica" || !started.delete(name)) return;
     clones.set(name, (clones.get(name) ?? 0) + 1);
     if (clones.get(name)! < 3) return;
-    throw new UserError(`${name} is cloned again and again: the primary removes the WAL that it needs before it has caught up.
+    throw new UserError(`${name} had to be cloned three times: the primary removes WAL before ${name} has received it.
 What to do: free space on the primary's disk, or raise \`max_slot_wal_keep_size\` in \`parameters\`; then run \`up\` again.`);
   };
 }
