@@ -10,6 +10,7 @@ import type { ScenarioName } from "../../src/operations/drill/scenarioNames.ts";
 import { Witness } from "../../src/operations/drill/witness.ts";
 import { prepare } from "../../src/toolchain/prepare.ts";
 import { startCluster, TestCluster } from "../../tests/support/cluster.ts";
+import { largeArchiveBenchmark, recoveryBenchmark } from "./archive.ts";
 import { backupContestants, backupLatencyContestants, restoreContestants, standbyContestants } from "./backups.ts";
 import { BarePulumi } from "./barePulumi.ts";
 import { blockedReplayContestants } from "./blockedReplay.ts";
@@ -20,6 +21,7 @@ import { poolContestants } from "./pool.ts";
 import { releaseBenchmark, releaseHostBenchmark } from "./release.ts";
 import { type Benchmark, measureSeconds, type Run } from "./run.ts";
 import { siteContestants } from "./sites.ts";
+import { sizeBenchmark } from "./size.ts";
 import { statusBenchmark } from "./status.ts";
 import { subscriberContestants } from "./subscriber.ts";
 import { throughputContestants } from "./throughput.ts";
@@ -111,6 +113,8 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
       ];
     },
   },
+  recovery: recoveryBenchmark,
+  "large-archive": largeArchiveBenchmark,
   status: statusBenchmark,
   release: releaseBenchmark,
   "release-host": releaseHostBenchmark,
@@ -345,18 +349,21 @@ function render({ title, unit, results, verdicts }: Awaited<ReturnType<typeof ru
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
-    runs: { type: "string", default: "7" },
+    runs: { type: "string" },
+    size: { type: "string" },
     json: { type: "boolean", default: false },
     help: { type: "boolean", default: false },
   },
 });
-const usageText = `usage: npm run bench -- ${Object.keys(benchmarks).join("|")} … [--runs 7] [--json]\n`;
+const usageText = `usage: npm run bench -- ${Object.keys(benchmarks).join("|")} … [--size 20GB] [--runs 7] [--json]\n`;
 if (values.help) {
   process.stdout.write(usageText);
   process.exit(0);
 }
+const { size, runs = size ? "1" : "7" } = values;
+const hasWork = size === undefined ? positionals.length > 0 : /^[1-9]\d*GB$/.test(size);
 const unknown = positionals.filter((name) => !(name in benchmarks));
-if (positionals.length === 0 || unknown.length > 0 || !/^[1-9]\d*$/.test(values.runs)) {
+if (!hasWork || unknown.length > 0 || !/^[1-9]\d*$/.test(runs)) {
   process.stderr.write(usageText);
   process.exit(1);
 }
@@ -376,10 +383,11 @@ const machine = {
   loadBefore: loadavg()[0]!,
 };
 const reports = [];
-for (const name of positionals) reports.push(await runBenchmark(name, benchmarks[name]!, Number(values.runs)));
-const text = JSON.stringify({ machine, runs: Number(values.runs), reports }, null, 2);
+for (const name of positionals) reports.push(await runBenchmark(name, benchmarks[name]!, Number(runs)));
+if (size) reports.push(await runBenchmark("size", sizeBenchmark(Number.parseInt(size, 10) * 1e9), Number(runs)));
+const text = JSON.stringify({ machine, runs: Number(runs), reports }, null, 2);
 const folder = join(import.meta.dirname, "results");
 mkdirSync(folder, { recursive: true });
 writeFileSync(join(folder, `${machine.startedAt.replaceAll(":", "-")}.json`), `${text}\n`);
-const heading = `Medians of ${values.runs} alternating runs; ${machine.processor}, load ${machine.loadBefore.toFixed(1)} before`;
+const heading = `Medians of ${runs} alternating runs; ${machine.processor}, load ${machine.loadBefore.toFixed(1)} before`;
 process.stdout.write(`${values.json ? text : [heading, ...reports.map(render)].join("\n\n")}\n`);

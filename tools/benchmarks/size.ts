@@ -1,0 +1,158 @@
+import { readFileSync } from "node:fs";
+import { setTimeout as delay } from "node:timers/promises";
+import { ignoreNotFound } from "../../src/docker/container.ts";
+import { engineAt } from "../../src/docker/engine.ts";
+import { runDrill } from "../../src/operations/drill/drill.ts";
+import { Witness } from "../../src/operations/drill/witness.ts";
+import { Patroni } from "../../src/postgres/patroni.ts";
+import { formatBytes } from "../../src/util/units.ts";
+import { startCluster, type TestCluster } from "../../tests/support/cluster.ts";
+import { provideDebian } from "../../tests/support/newerDebian.ts";
+import { other, soon, two } from "../../tests/support/nodes.ts";
+import { startSourceServer } from "../../tests/support/sourceServer.ts";
+import { type Benchmark, measureSeconds } from "./run.ts";
+
+const perGigabyte = ["import", "backup", "restore", "new standby", "upgrade copy"];
+const constant = ["status", "verify", "up", "kill", "switchover", "cutover"];
+const memory = ["commands", "arbiter", "proxy", "backup"].map((name) => `memory of ${name}`);
+const unitOf = (name: string) => (perGigabyte.includes(name) ? "s/GB" : memory.includes(name) ? "MB" : "s");
+
+const load = { clients: 4, rate: 100 };
+
+type Figures = Record<string, number>;
+
+/** Runs the life of a cluster with `bytes` of data, and with a tenth of that. Only one exists at a time. */
+export function sizeBenchmark(bytes: number): Benchmark {
+  const label = (name: string, size: number) => `${name} at ${formatBytes(size)} (${unitOf(name)})`;
+  const measure = (size: number) => async () => {
+    const figures = Object.entries(await measureCluster(size));
+    return Object.fromEntries(
+      figures.map(([name, value]) => [label(name, size), perGigabyte.includes(name) ? value / (size / 1e9) : value]),
+    );
+  };
+  return {
+    title: "one large table, under steady writes",
+    unit: "",
+    targets: [...perGigabyte, ...constant, ...memory].map((name) => ({
+      of: label(name, bytes),
+      over: label(name, bytes / 10),
+      atMost: 1.2,
+    })),
+    contestants: () => provideDebian(18).then(() => [measure(bytes / 10), measure(bytes)]),
+  };
+}
+
+async function measureCluster(bytes: number): Promise<Figures> {
+  const figures: Figures = {};
+  await using cluster = await startCluster("async", two);
+  await using _memory = watchMemory(cluster, figures);
+  const connectionString = await cluster.connectionString();
+  const underLoad = async (work: () => Promise<unknown>) => {
+    await using witness = await Witness.start({ connectionString, ...load });
+    await work();
+    const { ok, longestGap } = await witness.stop();
+    if (!ok) throw new Error("a row is lost");
+    return longestGap.milliseconds / 1000;
+  };
+  await underLoad(async () => {
+    figures.import = await measureImport(cluster, bytes);
+    Object.assign(figures, await measureBackup(cluster));
+    figures["new standby"] = await measureClone(cluster);
+    for (const verb of ["status", "verify", "up"]) figures[verb] = await measureSeconds(() => cluster.run(verb));
+  });
+  for (const scenario of ["switchover", "kill"] as const) {
+    const { account } = await runDrill(
+      cluster.plan,
+      connectionString,
+      { scenario, ...load },
+      () => {},
+      new AbortController().signal,
+    );
+    figures[scenario] = account.longestGap.milliseconds / 1000;
+  }
+  // An upgrade doubles the nodes, and all of them share one disk here.
+  const primary = await cluster.primary();
+  cluster.configure({ nodes: [{ name: primary }], backups: { enabled: false } });
+  await cluster.up("--allow-data-loss");
+  for (const volume of [`${other(primary)}-data`, "backups"]) await cluster.removeVolume(volume);
+  await underLoad(async () => {
+    let start = 0;
+    const begin = () => {
+      start = performance.now();
+    };
+    const { exitCode, stderr } = await cluster.disturb("Reading large", begin, "upgrade", "--to", "18");
+    if (exitCode !== 0) throw new Error(stderr);
+    figures["upgrade copy"] = (performance.now() - start) / 1000;
+  });
+  figures.cutover = await underLoad(() => cluster.run("upgrade", "--finish"));
+  return figures;
+}
+
+async function measureImport(cluster: TestCluster, bytes: number): Promise<number> {
+  const source = await startSourceServer(cluster, ..."-c wal_level=minimal -c max_wal_senders=0".split(" "));
+  const client = await source.connect();
+  await client.query("create database large");
+  await client.end();
+  // With its index entry, a row takes 280 bytes.
+  const rows = `select id, repeat(md5(id::text), 7) as text from (select generate_series(1, ${Math.round(bytes / 280)}) as id) ids`;
+  const fill = `create table large as ${rows}; alter table large add primary key (id); vacuum analyze`;
+  await source.container.withTimeLimit(Infinity).run(["psql", "-v", "ON_ERROR_STOP=1", "-U", "shop", "large"], fill);
+  const from = source.address.replace(/shop$/, "large");
+  const seconds = await measureSeconds(() => cluster.run("import", "--from", from, "--into", "large"));
+  await source.container.handle.remove({ force: true });
+  await engineAt().getVolume(source.volume).remove();
+  await cluster.sql(await cluster.primary(), "vacuum", "large");
+  return seconds;
+}
+
+/** The restore is that of the restore test, without its checks. */
+async function measureBackup(cluster: TestCluster): Promise<Figures> {
+  const lines: { line: string; at: number }[] = [];
+  const command = ["backup", "now", "full", cluster.plan.scopes[0]!.stanza];
+  await cluster.container("backup").runStreaming(command, (line) => lines.push({ line, at: performance.now() / 1000 }));
+  const at = (words: string) => lines.find(({ line }) => line.includes(words))!.at;
+  return { backup: at("are new") - at("full backup"), restore: at("checking tables") - at("restoring the files") };
+}
+
+async function measureClone(cluster: TestCluster): Promise<number> {
+  const patroni = new Patroni(cluster.plan, cluster.plan.scopes[0]!);
+  const primary = await cluster.primary();
+  await cluster.shell(primary, `patronictl reinit --force ${cluster.name} ${other(primary)}`);
+  await soon("the standby has stopped", async () => (await patroni.streamingStandbys(primary)).length === 0);
+  return measureSeconds(() =>
+    patroni.awaitStreaming({ timeout: 120_000, explain: () => new Error("the clone has stalled") }),
+  );
+}
+
+/** Runs a command, and appends the peak memory of its largest process, in kB, to a file. */
+const recordPeak = `import resource, subprocess, sys
+code = subprocess.call(sys.argv[2:])
+print(resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss, file=open(sys.argv[1], "a"))
+sys.exit(code)`;
+
+/** Records peak memory in `figures`, until it is disposed of. */
+function watchMemory(cluster: TestCluster, figures: Figures): AsyncDisposable {
+  const file = `${cluster.directory}/peaks`;
+  cluster.before = ["python3", "-c", recordPeak, file];
+  const containers = ["arbiter", "proxy", "backup"].map(
+    (name) => [`memory of ${name}`, cluster.container(name)] as const,
+  );
+  let isWatching = true;
+  const watch = async () => {
+    for (; isWatching; await delay(1000)) {
+      for (const [name, { handle }] of containers) {
+        const stats = await handle.stats({ stream: false, "one-shot": true }).catch(ignoreNotFound);
+        const { active_anon = 0, inactive_anon = 0 } = stats?.memory_stats?.stats ?? {};
+        figures[name] = Math.max(figures[name] ?? 0, (active_anon + inactive_anon) / 1e6);
+      }
+    }
+  };
+  const watching = watch();
+  return {
+    async [Symbol.asyncDispose]() {
+      isWatching = false;
+      await watching;
+      figures["memory of commands"] = Math.max(...readFileSync(file, "utf8").split("\n").map(Number)) / 1000;
+    },
+  };
+}
