@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { ClusterOnHosts } from "../../support/clusterOnHosts.ts";
 
-test("restore tests run on their declared host, and backups go on while its container is down", async () => {
+test("restore tests run on their declared host, and backups go on while its container is frozen", async () => {
   using parent = mkdtempDisposableSync(join(tmpdir(), "postgres-cluster-copies-"));
   const restoreTest = { host: "h1", folder: join(parent.path, "copies") };
   await using site = await ClusterOnHosts.start(3, 2, { backups: { restoreTest } });
@@ -15,8 +15,7 @@ test("restore tests run on their declared host, and backups go on while its cont
   const tester = cluster.container("restore-test");
   expect(await tester.logTail(20)).toContain("checking tables");
 
-  await tester.handle.stop();
-  const failed = await cluster.try("backup");
+  const failed = await cluster.disturb("restoring the files", () => tester.handle.pause(), "backup");
   expect(failed.stdout + failed.stderr).toMatch(/are new.*the restore test container on [\d.]+ does not answer/s);
   expect(await cluster.try("status")).toMatchObject({ exitCode: 1, stdout: expect.stringContaining("restore-test") });
   await cluster.up();
