@@ -6,7 +6,11 @@ import { say } from "../util/progress.ts";
 /** The image of an earlier release does not have this program. */
 const program = "/usr/local/lib/postgres-cluster/recovery_progress.py";
 
+/** A clone that keeps failing during a wait copies the same bytes again and again. */
+const maxFailedClones = 2;
+
 interface Report {
+  readonly failedClones: number;
   readonly step: string;
   readonly positions: readonly string[];
   readonly replay?: { readonly at: number; readonly end: number };
@@ -19,6 +23,7 @@ interface Report {
 export class RecoveryWatch {
   private readonly positions = new Set<string>();
   private readonly replays = new Map<string, { start: number; describe: ReturnType<typeof startMeter> }>();
+  private readonly earlierFailedClones = new Map<string, number>();
   private polledAt = performance.now();
   private readonly pollIntervalMs: number;
 
@@ -42,7 +47,9 @@ export class RecoveryWatch {
   private async pollNode(node: Container): Promise<void> {
     const result = await Shell.in(node).run(`timeout 10 python3 ${program}`).catch(ignoreNotRunning);
     if (result?.exitCode !== 0) return; // no evidence of progress
-    const { step, positions, replay }: Report = JSON.parse(result.stdout);
+    const { step, positions, replay, failedClones }: Report = JSON.parse(result.stdout);
+    if (!this.earlierFailedClones.has(node.name)) this.earlierFailedClones.set(node.name, failedClones);
+    if (failedClones - this.earlierFailedClones.get(node.name)! > maxFailedClones) return;
     const before = this.progress;
     for (const position of positions) this.positions.add(`${node.name} ${position}`);
     if (this.progress === before) return;

@@ -177,15 +177,19 @@ async function compareByKey(context: Context, table: ComparedTable, budgetMs: nu
     after = range!.last;
     if (elapsedMs > budgetMs / 2) {
       sampled = true;
-      // About a hundred pages, whatever the size. A partitioned table has no pages of its own.
-      const relation = `${pg.escapeLiteral(table.table)}::regclass`;
-      const percent = `(select 1e8 / greatest(1e6, pg_relation_size(${relation}), sum(pg_relation_size(relid))) from pg_partition_tree(${relation}))`;
       const [random] = await query.publisher<{ key: string }>(
-        `select array[${table.key.map((column) => `(${keySql(column).value})::text`).join(", ")}]::text as key from ${table.table} tablesample system (${percent}) order by random() limit 1`,
+        `select array[${table.key.map((column) => `(${keySql(column).value})::text`).join(", ")}]::text as key from ${sampleOf(table.table)} order by random() limit 1`,
       );
       after = random?.key;
     }
   }
+}
+
+/** SQL for about a hundred pages of a table, whatever its size. A partitioned table has no pages of its own. */
+export function sampleOf(table: string): string {
+  const relation = `${pg.escapeLiteral(table)}::regclass`;
+  const bytes = `greatest(1e6, pg_relation_size(${relation}), sum(pg_relation_size(relid)))`;
+  return `${table} tablesample system ((select 1e8 / ${bytes} from pg_partition_tree(${relation})))`;
 }
 
 /** Reads the hashes of the given rows on one side, by key. */

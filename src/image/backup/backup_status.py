@@ -98,5 +98,7 @@ def stanza_metrics(stanza: str, found: Mapping[str, Any], schedule: Mapping[str,
     yield Metric("backup_unproven_seconds", max(0, now - since), labels)
     yield Metric("backup_failures", found.get("failures", 0), labels)
     yield Metric("backup_bytes", sum(each["info"]["repository"]["delta"] for each in backups), labels)
+    if found.get("scanning"):
+        return  # not known yet
     yield Metric("backup_damage", len(found.get("missing") or []), labels)
     yield Metric("archive_gap", int(bool(found.get("missing")) and found.get("since") is None), labels)

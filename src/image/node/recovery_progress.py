@@ -17,8 +17,6 @@ VOLUME = "/var/lib/postgresql"
 REPLAYS = re.compile(r"postgres: \S+ startup|postgres --single")
 COPIES = re.compile(r"(\S*/)?(pg_basebackup|pg_verifybackup|pg_rewind|pg_waldump|pgbackrest .*\b(restore|archive-get))")
 FLUSHES = re.compile(r"postgres: \S+ checkpointer performing")
-# A clone that keeps failing copies the same bytes again and again.
-MAX_CLONE_FAILURES = 2
 
 
 def open_files(process: str) -> Iterator[tuple[str, str]]:
@@ -40,8 +38,7 @@ def replay_range(path: str) -> dict[str, int]:
 def read_progress() -> dict[str, Any]:
     """`positions` has a new entry whenever work was done."""
     report: dict[str, Any] = {"step": read_text(NODE_PROGRESS, absent=""), "positions": []}
-    if json.loads(read_text(f"{NODE_PROGRESS}.failures", absent='{"count": 0}'))["count"] > MAX_CLONE_FAILURES:
-        return report
+    report["failedClones"] = json.loads(read_text(f"{NODE_PROGRESS}.failures", absent='{"count": 0}'))["count"]
     for process in glob.glob("/proc/[0-9]*"):
         with contextlib.suppress(OSError):  # the process may have exited
             title = read_text(f"{process}/cmdline").replace("\0", " ")

@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { readDiskSpace } from "../../../src/docker/diskSpace.ts";
 import { readBackups } from "../../../src/features/backups/readBackups.ts";
+import { sampleOf } from "../../../src/features/logical/compareRows.ts";
 import { paths } from "../../../src/model/paths.ts";
 import { Patroni } from "../../../src/postgres/patroni.ts";
 import { RecoveryWatch } from "../../../src/postgres/recoveryWatch.ts";
@@ -69,6 +70,17 @@ test("without declared limits, a reload gives each node those of its disk, and `
   expect(await cluster.shell(primary, options)).toContain("current: 3");
 });
 
+test("the sample of a row comparison reads about a hundred pages of a large table", async () => {
+  await cluster.sql(primary, "create unlogged table sparse (id int)");
+  await cluster.shell(
+    primary,
+    `truncate -s 1G ${paths.data}/${await select(primary, "pg_relation_filepath('sparse')")}`,
+  );
+  const [row] = await cluster.sql(primary, `explain (analyze, buffers, format json) select from ${sampleOf("sparse")}`);
+  await cluster.sql(primary, "drop table sparse");
+  expect(row!["QUERY PLAN"][0].Plan["Shared Read Blocks"]).toSatisfy((pages) => pages > 50 && pages < 250);
+});
+
 test("a restore test uses its declared folder", async () => {
   const listCopies = async () =>
     expect(await cluster.shell("backup", `ls ${paths.backups}/scratch`)).toContain(".restoring");
@@ -84,6 +96,11 @@ test("a slow clone shows its rate, delays no new slot limit, and lets no wait ti
   cluster.configure({ parameters: { max_slot_wal_keep_size: "5GB" } });
   await applySlotLimit(new Patroni(cluster.plan, cluster.plan.scopes[0]!));
   await expect.poll(() => select(primary, "current_setting('max_slot_wal_keep_size')"), eventually).toBe("5GB");
+  // Attempts that have failed before a wait do not shorten it.
+  await cluster.shell(
+    standby,
+    `echo '{"count": 5, "reason": "", "needed": null}' > ${paths.socketDirectory}/clone.failures`,
+  );
   // The copy takes more than 30 s.
   const wait = { timeout: 20_000, explain: () => new Error("no progress") };
   expect(await new Patroni(cluster.plan, cluster.plan.scopes[0]!).awaitStreaming(wait)).toBe(primary);
