@@ -24,6 +24,7 @@ async function startWithBucket(resources: AsyncDisposableStack, files: number) {
   await using job = await JobContainer.start({ stack: cluster.name, purpose: "bench", image, beside: node.name });
   await job.run(["pg_resetwal", `--next-wal-file=${walFile(archivedFiles)}`, paths.data]);
   await job.run(["find", `${paths.data}/pg_replslot`, "-mindepth", "1", "-delete"]);
+  await job.run(["sh", "-c", `postgres --single -D ${paths.data} postgres < /dev/null`]); // records `wal_level` again
   cluster.configure({ backups: { s3 } });
   await cluster.pulumi("config", "set", "--secret", "s3SecretKey", "any");
   await cluster.up();

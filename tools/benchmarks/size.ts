@@ -58,17 +58,20 @@ async function measureCluster(bytes: number): Promise<Figures> {
     figures.import = await measureImport(cluster, bytes);
     Object.assign(figures, await measureBackup(cluster));
     figures["new standby"] = await measureClone(cluster);
-    for (const verb of ["status", "verify", "up"]) figures[verb] = await measureSeconds(() => cluster.run(verb));
+    for (const verb of ["status", "verify", "up"])
+      figures[verb] = await medianOfThree(() => measureSeconds(() => cluster.run(verb)));
   });
   for (const scenario of ["switchover", "kill"] as const) {
-    const { account } = await runDrill(
-      cluster.plan,
-      connectionString,
-      { scenario, ...load },
-      () => {},
-      new AbortController().signal,
-    );
-    figures[scenario] = account.longestGap.milliseconds / 1000;
+    figures[scenario] = await medianOfThree(async () => {
+      const { account } = await runDrill(
+        cluster.plan,
+        connectionString,
+        { scenario, ...load },
+        () => {},
+        new AbortController().signal,
+      );
+      return account.longestGap.milliseconds / 1000;
+    });
   }
   // An upgrade doubles the nodes, and all of them share one disk here.
   const primary = await cluster.primary();
@@ -87,6 +90,9 @@ async function measureCluster(bytes: number): Promise<Figures> {
   figures.cutover = await underLoad(() => cluster.run("upgrade", "--finish"));
   return figures;
 }
+
+const medianOfThree = async (measure: () => Promise<number>): Promise<number> =>
+  [await measure(), await measure(), await measure()].sort((a, b) => a - b)[1]!;
 
 async function measureImport(cluster: TestCluster, bytes: number): Promise<number> {
   const source = await startSourceServer(cluster, ..."-c wal_level=minimal -c max_wal_senders=0".split(" "));
