@@ -42,7 +42,7 @@ def restore(
         log("resuming an earlier copy: only the files that differ are restored")
     fetch = restore_command(stanza, copy, spool, size - kept, cores)
     paths = [f"--pg1-path={copy}", f"--tablespace-map-all={folder}", f"--recovery-option=restore_command={fetch}"]
-    how = [f"--process-max={cores}", *(["--delta"] if kept else [])]
+    how = [f"--process-max={reading_processes(cores)}", *(["--delta"] if kept else [])]
     copy_files(stanza, copy, size, [*paths, *how, *options], log)
     try:
         server = replay(copy, folder, log, range(position(backup["lsn"]["start"]), wal_end))
