@@ -82,6 +82,8 @@ export function renderRepository({ repository: { s3 }, encrypted, days, processe
         "repo1-s3-endpoint": s3.endpoint,
         "repo1-s3-region": s3.region,
         "repo1-s3-key": s3.accessKey,
+        // A restore reads each bundle in one process, with a request for each of its files.
+        "repo1-bundle-size": "2MiB",
         "repo1-s3-uri-style": s3.endpoint.endsWith(".amazonaws.com") ? "host" : "path",
         ...(s3.ca && { "repo1-storage-ca-file": `${paths.config}/backup/s3-ca.crt` }),
       }),

@@ -83,6 +83,8 @@ function examineDatabases(evidence: Evidence, scope: ScopePlan): Finding[] {
   });
 }
 
+const maxStatements = 100;
+
 /** Tables of other owners may be intended. But after a restore as superuser, they go unnoticed until a migration fails. */
 function examineOwners({ name, owner, foreign }: Database, psql: string, primary: string): Finding[] {
   if (foreign.length === 0) return [];
@@ -91,7 +93,8 @@ function examineOwners({ name, owner, foreign }: Database, psql: string, primary
   const what = `${owner} owns the database ${name}, but cannot alter these tables, which belong to other roles: ${shown.join(", ")}${more}`;
   const schemas = new Set(foreign.flatMap(({ closedSchema }) => (closedSchema ? [`schema ${closedSchema}`] : [])));
   const objects = [...schemas, ...foreign.map((table) => `table ${table.name}`)];
-  const statements = objects.map((object) => `alter ${object} owner to ${owner}`);
-  const remedy = `if that is not intended: ${psqlCommand(psql, name, statements)}`;
+  const statements = objects.slice(0, maxStatements).map((object) => `alter ${object} owner to ${owner}`);
+  const part = objects.length > maxStatements ? `, for the first ${maxStatements}` : "";
+  const remedy = `if that is not intended${part}: ${psqlCommand(psql, name, statements)}`;
   return [{ ...pass("owners", what, primary), remedy }];
 }
