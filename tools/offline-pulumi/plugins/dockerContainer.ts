@@ -1,4 +1,5 @@
 import type { ContainerCreateOptions, ContainerInspectInfo } from "dockerode";
+import { pack } from "tar-stream";
 import type { PropertyChange } from "./changes.ts";
 import { docker, engineMessage, type Label, labels, request, toLabelMap, unlessMissing } from "./dockerClient.ts";
 import { canonicalText, type PropertyMap, type PropertyValue } from "./protocol.ts";
@@ -35,6 +36,7 @@ interface ContainerInputs {
   healthcheck: Healthcheck | null;
   logDriver: string | null;
   logOpts: Record<string, string> | null;
+  uploads: { file: string; content: string }[] | null;
 }
 
 /** Durations are in Go's notation, e.g. `1m30s`. */
@@ -127,6 +129,7 @@ export const container: Resource = {
       readOnly: boolean({ default: false, forceNew: true }),
       logDriver: string(computedAndReplaces),
       logOpts: map(string(), replaces),
+      uploads: set(object({ file: string({ required: true }), content: string({ required: true }) }), replaces),
       // Stopped containers show `false`, so that the next `up` starts them.
       mustRun: boolean({ default: true }),
       // As in the official plugin, the rest is recorded, but not applied to an existing container.
@@ -163,6 +166,7 @@ export const container: Resource = {
     const { id } = await request("Unable to create container", () => client.createContainer(createOptions(inputs)));
     try {
       await connectNetworks(id, inputs);
+      if (inputs.uploads?.length) await upload(id, inputs.uploads);
       await request("Unable to start container", () => client.getContainer(id).start());
       const created = await inspect(id, wanted);
       if (created === undefined) throw new Error(`container ${inputs.name} is gone, right after it was started`);
@@ -296,6 +300,16 @@ async function connectNetworks(id: string, { networksAdvanced }: ContainerInputs
       client.getNetwork(name).connect({ Container: id, EndpointConfig: { Aliases: aliases ?? [] } }),
     );
   }
+}
+
+async function upload(id: string, files: NonNullable<ContainerInputs["uploads"]>): Promise<void> {
+  const archive = pack();
+  for (const { file, content } of files) archive.entry({ name: file.replace(/^\//, ""), mode: 0o644 }, content);
+  archive.finalize();
+  const handle = (await docker()).getContainer(id);
+  await request("Unable to upload files", () =>
+    handle.putArchive(archive as unknown as NodeJS.ReadableStream, { path: "/" }),
+  );
 }
 
 async function inspect(id: string, recorded: PropertyMap): Promise<ResourceState | undefined> {
