@@ -38,6 +38,8 @@ async function awaitQuorum(
   // A healthy member has a quorum.
   const hasQuorum = async () => (await Promise.all(arbiters.map(isHealthy))).includes(true) || undefined;
   if ((await hasQuorum()) || !(await Promise.all(nodes.map(mayBePrimary))).includes(true)) return;
+  // A cluster of format 0 has no etcd yet when Pulumi builds its new image.
+  if (!(await Promise.all(arbiters.map((each) => each.inspect()))).some(Boolean)) return;
   say("Waiting for etcd before any node is replaced.");
   const onTimeout = () =>
     new UserError(`etcd has not become healthy within ${timeoutMs / 1000} s, so no node was replaced.
