@@ -21,7 +21,7 @@ config:
     description: The PostgreSQL instances, each in its own container. Mode async needs at least one; modes quorum and logical need at least two. Required.
     default: []
   hosts:
-    description: "The Docker hosts of a multi-host cluster: three or more, or just one in a `site`. Not every host needs a node. See docs/how-to/multiple-hosts.md. Default: a single host, the current Docker Engine."
+    description: "The Docker hosts of a multi-host cluster: three or more database hosts, or just one in a `site`. Not every host needs a node. See docs/how-to/multiple-hosts.md. Default: a single host, the current Docker Engine."
     default: []
   internalPorts:
     description: "The first of 20 consecutive ports that `hosts` use for traffic among themselves. Stacks that share hosts need separate ranges. Default: `7400`."
@@ -119,6 +119,9 @@ config:
   s3SecretKey:
     description: Secret access key that belongs to `backups.s3.accessKey`. Required with `backups.s3`.
     default: ""
+  secondS3SecretKey:
+    description: The same for `backups.second.s3`.
+    default: ""
   monitoring:
     description: Exposes the cluster's metrics to Prometheus. `status` and `open` work without it. See docs/how-to/monitoring.md.
     default: {}
@@ -128,3 +131,6 @@ config:
   notifyUrl:
     description: URL of the webhook, stored as a secret. Use it instead of `notify.url`.
     default: ""
+  logging:
+    description: Where Docker sends the logs of all containers. See docs/how-to/monitoring.md#ship-the-logs.
+    default: {}

@@ -37,7 +37,7 @@ export interface ClusterArgs {
     /** Mode logical only. The node that this one replaces in a major upgrade. `publisher`, `subscribers`, outputs and backups keep using that name. The `upgrade` command sets this key. Allowed: the name of a current or previous node. */
     readonly succeeds?: string;
   }[];
-  /** The Docker hosts of a multi-host cluster: three or more, or just one in a `site`. Not every host needs a node. See docs/how-to/multiple-hosts.md. Default: a single host, the current Docker Engine. */
+  /** The Docker hosts of a multi-host cluster: three or more database hosts, or just one in a `site`. Not every host needs a node. See docs/how-to/multiple-hosts.md. Default: a single host, the current Docker Engine. */
   readonly hosts?: readonly {
     /** The name by which other keys, such as `nodes[].host`, refer to this host. Allowed: lower-case letters, digits and hyphens, up to 20 characters. */
     readonly name: string;
@@ -47,6 +47,8 @@ export interface ClusterArgs {
     readonly docker: string;
     /** The host's site, such as a data centre. Of two sites, one replicates asynchronously from the other. See docs/how-to/disaster-recovery.md. Allowed: lower-case letters, digits and hyphens, up to 20 characters. Default: all hosts are one site. */
     readonly site?: string;
+    /** A `client` host runs only the proxy and the pooler, on 127.0.0.1, for its applications. It has no data and no vote. See docs/how-to/multiple-hosts.md#client-hosts. Allowed: database, client. Default: `database`. */
+    readonly role?: "database" | "client";
   }[];
   /** The first of 20 consecutive ports that `hosts` use for traffic among themselves. Stacks that share hosts need separate ranges. Allowed: a whole number from 1024 to 65515. Default: `7400`. */
   readonly internalPorts?: number;
@@ -100,9 +102,9 @@ export interface ClusterArgs {
   };
   /** The validity periods of the TLS certificates. */
   readonly certificates?: {
-    /** The validity of the cluster's certificate, in days. Allowed: a whole number from 1 to 12166. Default: `365`. */
+    /** The validity of the cluster's certificate, in days. Only `up` renews it. Allowed: a whole number from 1 to 12166. Default: `caDays`. */
     readonly days?: number;
-    /** The validity of the CA certificate, in days. It must be at least three times `days`. Allowed: a whole number from 3 to 36500. Default: `3650`. */
+    /** The validity of the CA certificate, in days. If `days` is set, this must be at least three times as much. Allowed: a whole number from 3 to 36500. Default: `3650`. */
     readonly caDays?: number;
   };
   /** Settings for the base backup that clones a node. */
@@ -220,7 +222,7 @@ export interface ClusterArgs {
       readonly endpoint: string;
       /** Region of the bucket. Allowed: the bucket's region. Default: `us-east-1`. */
       readonly region?: string;
-      /** Access key ID, with permission to read, write, list and delete in the bucket. The secret access key goes in `s3SecretKey`. Allowed: the access key ID. */
+      /** Access key ID, with permission to read, write, list and delete in the bucket. The secret access key goes in `s3SecretKey`, or `secondS3SecretKey` for the second repository. Allowed: the access key ID. */
       readonly accessKey: string;
       /** Path of the repository within the bucket. Allowed: a path within the bucket: /backups. Default: `/`. */
       readonly path?: string;
@@ -246,11 +248,37 @@ export interface ClusterArgs {
       /** The host that runs the restore tests. Requires `folder`. Allowed: the name of one of `hosts`. Default: `backups.host`. */
       readonly host?: string;
     };
+    /** A second repository, with its own backups and WAL archive. Neither repository needs the other. */
+    readonly second?: {
+      /** The host that runs its backup container. Allowed: the name of one of `hosts`. Default: the first of `hosts` other than `backups.host`. */
+      readonly host?: string;
+      /** Folder on that host. Either this or `s3` is required. Allowed: an absolute path on the Docker host: /srv/backups. */
+      readonly folder?: string;
+      /** An S3-compatible bucket. */
+      readonly s3?: {
+        /** Name of the bucket, which must exist. pgBackRest does not accept a dot in the name. Allowed: the bucket's name. */
+        readonly bucket: string;
+        /** Host name of the S3 service, with an optional port. The service must use HTTPS. Allowed: the server's name, without https://: s3.eu-central-1.amazonaws.com, minio.example.com:9000. */
+        readonly endpoint: string;
+        /** Region of the bucket. Allowed: the bucket's region. Default: `us-east-1`. */
+        readonly region?: string;
+        /** Access key ID, with permission to read, write, list and delete in the bucket. The secret access key goes in `s3SecretKey`, or `secondS3SecretKey` for the second repository. Allowed: the access key ID. */
+        readonly accessKey: string;
+        /** Path of the repository within the bucket. Allowed: a path within the bucket: /backups. Default: `/`. */
+        readonly path?: string;
+        /** CA certificate to trust, for an S3 service whose certificate is self-signed or from a private CA. Allowed: a CA certificate in PEM format. */
+        readonly ca?: string;
+      };
+      /** Retention in days. Allowed: 1 to 9999. Default: `backups.days`. */
+      readonly days?: number;
+    };
   };
   /** Passphrase that encrypts the backups and the WAL archive. Keep a copy elsewhere: a restore needs it. Default: no encryption. */
   readonly backupPassphrase?: pulumi.Input<string>;
   /** Secret access key that belongs to `backups.s3.accessKey`. Required with `backups.s3`. */
   readonly s3SecretKey?: pulumi.Input<string>;
+  /** The same for `backups.second.s3`. */
+  readonly secondS3SecretKey?: pulumi.Input<string>;
   /** Exposes the cluster's metrics to Prometheus. `status` and `open` work without it. See docs/how-to/monitoring.md. */
   readonly monitoring?: {
     /** Port on 127.0.0.1 of each host at which Prometheus discovers its targets and scrapes their metrics. Allowed: a whole number from 1 to 65535. Default: none. */
@@ -265,4 +293,11 @@ export interface ClusterArgs {
   };
   /** URL of the webhook, stored as a secret. Use it instead of `notify.url`. */
   readonly notifyUrl?: pulumi.Input<string>;
+  /** Where Docker sends the logs of all containers. See docs/how-to/monitoring.md#ship-the-logs. */
+  readonly logging?: {
+    /** Docker's logging driver. Allowed: a logging driver of Docker: journald, syslog, fluentd, gelf. Default: `json-file`. */
+    readonly driver?: string;
+    /** The driver's options, as for `docker run --log-opt`. Allowed: a mapping: { syslog-address: udp://10.0.0.5:514 }. Default: five files of 20 MB for `json-file`; `mode: non-blocking` for other drivers. */
+    readonly options?: Readonly<Record<string, string>>;
+  };
 }

@@ -1,5 +1,7 @@
 import type * as command from "@pulumi/command";
 import * as pulumi from "@pulumi/pulumi";
+import { clientHostFiles } from "../src/features/clientHosts/files.ts";
+import { allHosts } from "../src/model/addresses.ts";
 import type { ContainerPlan } from "../src/model/clusterPlan.ts";
 import { features } from "../src/plan/features.ts";
 import { environmentName, futureScopesKey } from "../src/plan/recordedSpec.ts";
@@ -24,20 +26,26 @@ export function writeConfigFiles(
   // Each hook also checks the other hosts for data, which needs the image there.
   const imageHooks = [...images.values()].flatMap(({ copyHooks }) => copyHooks);
   return perHost(cluster, (host) => {
+    const isClient = host.role === "client";
+    const files = isClient ? clientHostFiles(plan) : plan.files;
+    const containers = isClient ? plan.clientContainers! : plan.containers;
+    const secretFiles = isClient ? credentials.clientHostFiles : renderSecretFiles(cluster, credentials);
     const environment = {
-      ...Object.fromEntries(Object.entries(plan.files).map(([path, text]) => [environmentName(path), text])),
+      ...Object.fromEntries(Object.entries(files).map(([path, text]) => [environmentName(path), text])),
       SETTINGS: JSON.stringify({
         ...Object.fromEntries(plan.scopes.map(({ name, settings }) => [name, settings])),
         [futureScopesKey]: renderSettings(spec),
       }),
-      FILE_NAMES: Object.keys(plan.files).join(" "),
+      FILE_NAMES: Object.keys(files).join(" "),
       STACK: plan.stack,
-      CONTAINERS: JSON.stringify(plan.containers.map(withoutUnusedFields)),
-      HOSTS: JSON.stringify(plan.hosts),
+      CONTAINERS: JSON.stringify(containers.map(withoutUnusedFields)),
+      HOSTS: JSON.stringify(allHosts(plan)),
       ...(host.name && { HOST: host.name, AWAY: unreachableFlag(host) }),
       IMAGE: images.get(host)!.main,
       FOUND: cluster.driftSummary,
-      SECRETS: pulumi.secret(pulumi.jsonStringify(renderSecretFiles(cluster, credentials))),
+      SECRETS: pulumi.secret(pulumi.jsonStringify(secretFiles)),
+      // Not for the hook: `adopt` finds the secret keys here.
+      ...(!isClient && { SECRET_KEYS: pulumi.secret(pulumi.jsonStringify(cluster.secrets)) }),
       ...host.environment,
     };
     const dataVolumes = plan.containers.flatMap((each) => (each.host === host.name && volumes.data[each.name]) || []);
@@ -47,12 +55,12 @@ export function writeConfigFiles(
   });
 }
 
-function renderSecretFiles({ spec, secrets }: ClusterContext, { caCertificate, certificate }: Credentials) {
-  return pulumi.all([caCertificate, certificate, pulumi.all(secrets)]).apply(([caPem, nodePem, values]) => {
+function renderSecretFiles({ spec, secrets }: ClusterContext, { databaseHostFiles }: Credentials) {
+  return pulumi.all([pulumi.all(databaseHostFiles), pulumi.all(secrets)]).apply(([tls, values]) => {
     // Pulumi.yaml gives each key an empty default, which means "not set".
     const present = Object.fromEntries(Object.entries(values).filter(([, value]) => value !== ""));
     const ofFeatures = features.map((feature) => feature.secretFiles?.(spec, present));
-    return { "tls/ca.crt": caPem, "tls/node.pem": nodePem, ...Object.assign({}, ...ofFeatures) };
+    return { ...tls, ...Object.assign({}, ...ofFeatures) };
   });
 }
 

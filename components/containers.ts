@@ -1,6 +1,7 @@
 import type * as docker from "@pulumi/docker";
 import type * as pulumi from "@pulumi/pulumi";
 import { stopTimeoutSeconds } from "../src/docker/timeLimits.ts";
+import { defaultLogging, describeLogging } from "../src/features/logging/feature.ts";
 import { bindMountsOf, type ClusterPlan, type ContainerPlan, type NodePlan } from "../src/model/clusterPlan.ts";
 import { cpuPeriodMicroseconds } from "../src/model/clusterSpec.ts";
 import { labels } from "../src/model/labels.ts";
@@ -70,6 +71,7 @@ const megabytes = (bytes: number) => Math.ceil(bytes / 2 ** 20);
 /** Pure, so that `preview --against` can compare two revisions without Pulumi or Docker. */
 export function containerArgs(inputs: CommonInputs, planned: ContainerPlan): docker.ContainerArgs {
   const { plan, image, network } = inputs;
+  const { logging = defaultLogging } = plan;
   const { name, role, container, aliases, ports, cpuShares } = planned;
   return {
     name: container,
@@ -83,12 +85,16 @@ export function containerArgs(inputs: CommonInputs, planned: ContainerPlan): doc
     capabilities: { drops: ["ALL"] },
     securityOpts: ["no-new-privileges:true"],
     tmpfs: { "/tmp": "mode=1777", [paths.socketDirectory]: "uid=999,gid=999,mode=0770" },
-    labels: [...dockerLabels(plan.stack, name), ...portsLabel(planned)],
+    labels: [
+      ...dockerLabels(plan.stack, name),
+      ...portsLabel(planned),
+      ...(plan.logging ? [{ label: labels.logging, value: describeLogging(plan) }] : []),
+    ],
     restart: plan.restart,
     stopTimeout: stopTimeoutSeconds,
     destroyGraceSeconds: stopTimeoutSeconds,
-    logDriver: "json-file",
-    logOpts: { "max-size": "20m", "max-file": "5" },
+    logDriver: logging.driver,
+    logOpts: logging.options,
     volumes: volumeMounts(inputs, planned),
     command: [...planned.command],
     ...(ports.length > 0 && {

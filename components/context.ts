@@ -2,7 +2,7 @@ import type * as command from "@pulumi/command";
 import type * as docker from "@pulumi/docker";
 import * as pulumi from "@pulumi/pulumi";
 import { withDockerHost } from "../src/docker/engine.ts";
-import { isMultiHost } from "../src/model/addresses.ts";
+import { allHosts, isMultiHost } from "../src/model/addresses.ts";
 import type { ClusterPlan } from "../src/model/clusterPlan.ts";
 import { planCluster } from "../src/plan/planCluster.ts";
 import type { Declaration } from "./declaration.ts";
@@ -63,5 +63,5 @@ export function createContext(
     ),
   };
   const context = { ...base, engineRecord: isMultiHost(spec) ? undefined : recordEngine(base) };
-  return { ...context, hosts: spec.hosts.map((host) => createHost(context, host)) };
+  return { ...context, hosts: allHosts(spec).map((host) => createHost(context, host)) };
 }

@@ -1,9 +1,10 @@
 import * as pulumi from "@pulumi/pulumi";
 import * as random from "@pulumi/random";
 import * as tls from "@pulumi/tls";
+import { clientPoolerName, hasClientPoolers } from "../src/cluster/config/patroni.ts";
 import { loginsOf } from "../src/model/clusterPlan.ts";
 import type { ClusterSpec } from "../src/model/clusterSpec.ts";
-import { domain } from "../src/model/paths.ts";
+import { domain, internalHostName, proxyHostName } from "../src/model/paths.ts";
 import type { ClusterContext } from "./context.ts";
 
 /** Waits for preflight: secrets that a refused `up` left in the state would look like those of the running cluster. */
@@ -18,8 +19,16 @@ const ellipticKey = { algorithm: "ECDSA", ecdsaCurve: "P256" };
 /** Rotation replaces a resource by renaming it: `ca`, `ca-2`, `ca-3`. */
 const generationName = (name: string, generation: number) => (generation === 1 ? name : `${name}-${generation}`);
 
-/** A certificate is renewed by the first `up` in the last third of its lifetime. */
-const lifetime = (days: number) => ({ validityPeriodHours: days * 24, earlyRenewalHours: days * 8 });
+/** Five years, and the time until an alert. */
+const unattendedDays = 2200;
+
+/** `up` renews a certificate in the last third of its lifetime. One of ten years or more always lasts for five years after an `up`. */
+const lifetime = (days: number) => ({
+  validityPeriodHours: days * 24,
+  earlyRenewalHours: Math.max(days * 8, days >= 3650 ? unattendedDays * 24 : 0),
+});
+
+type TlsFiles = Record<string, pulumi.Output<string>>;
 
 /**
  * All secrets of a cluster: the passwords of the roles that log in over the network, and one certificate that nodes,
@@ -32,15 +41,18 @@ export class Credentials extends pulumi.ComponentResource {
   readonly roles: Readonly<Record<string, pulumi.Output<string>>>;
   /** The trusted CAs: the current one and, during a rotation, the previous one. PEM. */
   readonly caCertificate: pulumi.Output<string>;
-  /** The cluster's certificate with its chain, followed by its key. PEM. */
-  readonly certificate: pulumi.Output<string>;
+  /** The certificates and keys of each kind of host, by path. */
+  readonly databaseHostFiles: TlsFiles;
+  readonly clientHostFiles: TlsFiles;
+  private readonly spec: ClusterSpec;
   private readonly prefix: string;
 
   /** `prefix` is prepended to the names of this resource and its children. */
   constructor(prefix: string, spec: ClusterSpec, options: pulumi.ComponentResourceOptions) {
     super("postgres-cluster:index:Credentials", `${prefix}credentials`, {}, options);
     this.prefix = prefix;
-    const { rotation, certificates, publishAddress, hosts, dnsName } = spec;
+    this.spec = spec;
+    const { rotation, publishAddress, hosts, dnsName } = spec;
     const addresses = hosts.map(({ address }) => address);
     this.passwords = {
       owner: this.createPassword("owner", rotation.passwords),
@@ -49,36 +61,63 @@ export class Credentials extends pulumi.ComponentResource {
     this.roles = Object.fromEntries(
       loginsOf(spec).map(({ name }) => [name, this.createPassword(`role-${name}`, rotation.passwords)]),
     );
-    const previous = rotation.ca - rotation.retiredCa > 1 ? this.createCa(spec, rotation.ca - 1) : undefined;
-    const ca = this.createCa(spec, rotation.ca, previous);
+    const previous = rotation.ca - rotation.retiredCa > 1 ? this.createCa("ca", rotation.ca - 1) : undefined;
+    const ca = this.createCa("ca", rotation.ca, previous);
     this.caCertificate = pulumi.concat(ca.certificate, previous?.certificate ?? "");
 
-    const leafName = generationName("certificate", rotation.certificates);
-    const { privateKeyPem } = new tls.PrivateKey(`${this.prefix}${leafName}-key`, ellipticKey, { parent: this });
-    const { certRequestPem } = new tls.CertRequest(
-      `${this.prefix}${leafName}-request`,
-      {
-        privateKeyPem,
-        subject: { commonName: "node" },
-        // pgBackRest matches IP addresses against the DNS names.
-        dnsNames: [`*.${domain}`, "localhost", ...addresses, ...(dnsName ? [dnsName] : [])],
-        ipAddresses: [...new Set([...reachableAddresses(publishAddress), ...addresses])],
-      },
-      { parent: this },
-    );
-    const { certPem } = new tls.LocallySignedCert(
-      `${this.prefix}${leafName}`,
-      {
-        certRequestPem,
-        caPrivateKeyPem: ca.privateKey,
-        caCertPem: ca.certificate,
-        allowedUses: ["digital_signature", "key_agreement", "server_auth", "client_auth"],
-        ...lifetime(certificates.days),
-      },
-      { parent: this },
-    );
-    this.certificate = pulumi.secret(pulumi.concat(certPem, ca.crossCertificate, privateKeyPem));
+    const certificate = this.createCertificate("certificate", ca, ["server_auth", "client_auth"], {
+      subject: { commonName: "node" },
+      // pgBackRest matches IP addresses against the DNS names.
+      dnsNames: [`*.${domain}`, "localhost", ...addresses, ...(dnsName ? [dnsName] : [])],
+      ipAddresses: [...new Set([...reachableAddresses(publishAddress), ...addresses])],
+    });
+    this.databaseHostFiles = { "tls/ca.crt": this.caCertificate, "tls/node.pem": certificate };
+    this.clientHostFiles = { "tls/ca.crt": this.caCertificate };
+    if (hasClientPoolers(spec)) this.addClientPoolers(ca);
     this.registerOutputs({});
+  }
+
+  /** Neither certificate is accepted by etcd, Patroni or pgBackRest: one is only for servers, and the other has its own CA. */
+  private addClientPoolers(ca: Ca): void {
+    const { stack, rotation } = this.spec;
+    const names = ["pool", "pool-ro"].flatMap((role) => [internalHostName(role), proxyHostName(`${stack}-${role}`)]);
+    this.clientHostFiles["tls/node.pem"] = this.createCertificate("pooler-server", ca, ["server_auth"], {
+      subject: { commonName: "localhost" },
+      dnsNames: ["localhost", "127.0.0.1", ...names],
+      ipAddresses: ["127.0.0.1"],
+    });
+    // A CA rotation first has the nodes trust the next CA, and its end moves the poolers there.
+    const generations = [...new Set([rotation.retiredCa + 1, rotation.ca])];
+    const loginCas = generations.map((generation) => this.createCa("pooler-ca", generation));
+    const subject = { commonName: clientPoolerName };
+    this.clientHostFiles["tls/login.pem"] = this.createCertificate("pooler-login", loginCas[0]!, ["client_auth"], {
+      subject,
+    });
+    this.databaseHostFiles["tls/logins.crt"] = pulumi.concat(
+      this.caCertificate,
+      ...loginCas.map(({ certificate }) => certificate),
+    );
+  }
+
+  /** Returns the certificate with its chain, followed by its key. PEM. */
+  private createCertificate(
+    base: string,
+    ca: Ca,
+    uses: readonly string[],
+    names: Omit<tls.CertRequestArgs, "privateKeyPem">,
+  ): pulumi.Output<string> {
+    const name = this.prefix + generationName(base, this.spec.rotation.certificates);
+    const { privateKeyPem } = new tls.PrivateKey(`${name}-key`, ellipticKey, { parent: this });
+    const { certRequestPem } = new tls.CertRequest(`${name}-request`, { privateKeyPem, ...names }, { parent: this });
+    const args = {
+      certRequestPem,
+      caPrivateKeyPem: ca.privateKey,
+      caCertPem: ca.certificate,
+      allowedUses: ["digital_signature", "key_agreement", ...uses],
+      ...lifetime(this.spec.certificates.days),
+    };
+    const { certPem } = new tls.LocallySignedCert(name, args, { parent: this });
+    return pulumi.secret(pulumi.concat(certPem, ca.crossCertificate, privateKeyPem));
   }
 
   private createPassword(role: string, generation: number): pulumi.Output<string> {
@@ -88,8 +127,9 @@ export class Credentials extends pulumi.ComponentResource {
   }
 
   /** During a rotation, the previous CA cross-signs the new one, so that clients that trust only the previous CA can still connect. */
-  private createCa({ stack, certificates }: ClusterSpec, generation: number, previous?: Ca): Ca {
-    const name = generationName("ca", generation);
+  private createCa(base: string, generation: number, previous?: Ca): Ca {
+    const { stack, certificates } = this.spec;
+    const name = generationName(base, generation);
     const caArgs = {
       isCaCertificate: true,
       setSubjectKeyId: true,
@@ -98,7 +138,9 @@ export class Credentials extends pulumi.ComponentResource {
     };
     const { privateKeyPem } = new tls.PrivateKey(`${this.prefix}${name}-key`, ellipticKey, { parent: this });
     // Each generation has its own subject, because some clients look up an issuer by name alone.
-    const subject = { commonName: generationName(`postgres-cluster ${stack} CA`, generation) };
+    const subject = {
+      commonName: generationName(`postgres-cluster ${stack} ${base === "ca" ? "CA" : "pool"}`, generation),
+    };
     const request = { privateKeyPem, subject };
     const { certPem } = new tls.SelfSignedCert(
       `${this.prefix}${name}-certificate`,

@@ -63,7 +63,10 @@ function copyImage(cluster: ClusterContext, resource: string, image: ImageBuild,
     IMAGE: JSON.stringify(image),
     FOUND: cluster.driftSummary,
     AWAY: unreachableFlag(host),
-    OTHERS: [...sources.keys()].map((source) => source.docker).join(" "),
+    OTHERS: [...sources.keys()]
+      .filter(({ role }) => !role)
+      .map((source) => source.docker)
+      .join(" "),
     ...host.environment,
   };
   const dependsOn = [...sources.values()].slice(0, 1).flatMap(({ copyHooks }) => copyHooks);

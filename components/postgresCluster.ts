@@ -14,6 +14,7 @@ import { buildOutputs, type Outputs } from "./outputs.ts";
 import { runPostDeployHook } from "./postDeployHook.ts";
 import { createProxyAndServices } from "./proxy.ts";
 import { isMocked } from "./runtime.ts";
+import { keepStateCopy } from "./stateCopy.ts";
 import { createVolumes } from "./volumes.ts";
 
 export type PostgresClusterArgs = ClusterArgs;
@@ -60,6 +61,7 @@ export class PostgresCluster extends pulumi.ComponentResource {
       const containers = [...arbiters, ...nodes, ...services];
 
       const verification = runPostDeployHook(cluster, infrastructure, credentials, containers);
+      keepStateCopy(cluster, name, containers, verification);
       this.outputs = buildOutputs(cluster, credentials, networks.get(cluster.hosts[0]!)!.name, verification);
     }
     Object.assign(this, this.outputs);

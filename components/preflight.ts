@@ -17,14 +17,14 @@ import {
 import { lostVolumes } from "../src/operations/up/targetGuards.ts";
 import { forecastUpgrade } from "../src/operations/upgrade/previewUpgrade.ts";
 import { renderChanges } from "../src/plan/changes/review.ts";
-import { imageBuildOnly, isDataLossAllowed, preflightDrift } from "../src/pulumi/programVariables.ts";
+import { imageBuildOnly, isDataLossAllowed, outputsOnly, preflightDrift } from "../src/pulumi/programVariables.ts";
 import { exportStackState, removeUntrackedObjects } from "../src/pulumi/recover.ts";
 import { saveProgramArguments } from "../src/reconcile/programSpec.ts";
 import { restartContainersOrFail } from "../src/reconcile/restartContainers.ts";
 import { findForeignContainers, withForeign } from "../src/reconcile/stateMismatch.ts";
 import { UserError } from "../src/util/userError.ts";
 import type { Identity } from "./declaration.ts";
-import { abort, isInline } from "./runtime.ts";
+import { abort, isInline, qualifiedStackName } from "./runtime.ts";
 
 interface PreflightOutcome {
   readonly driftSummary: string;
@@ -38,6 +38,7 @@ interface PreflightOutcome {
 export async function runPreflight(declared: Declared, identity: Identity): Promise<PreflightOutcome> {
   const driftSummary = process.env[preflightDrift];
   try {
+    if (driftSummary === outputsOnly) return { driftSummary: "" };
     if (driftSummary === imageBuildOnly) {
       await checkHosts(declared.spec.hosts);
       return { driftSummary: "" };
@@ -86,15 +87,6 @@ async function checkCluster(declared: Declared, { prefix, inProgram }: Identity)
   const isCurrentFormat = changes !== undefined || !(await anyHostHasNodeContainers(plan));
   if (isCurrentFormat) await prepareDocker(declared);
   return { driftSummary };
-}
-
-/**
- * Qualifies the stack's name, since another organization may have the same one. A self-managed backend reports "organization"
- * and may predate projects, so it gets the short name, except in an inline program, which has no Pulumi.yaml to name the project.
- */
-function qualifiedStackName(): string {
-  const [organization, stack] = [pulumi.getOrganization(), pulumi.getStack()];
-  return organization === "organization" && !isInline() ? stack : `${organization}/${pulumi.getProject()}/${stack}`;
 }
 
 async function prepareDocker({ plan, spec }: Declared): Promise<void> {

@@ -12,3 +12,12 @@ export async function abort({ message }: Error): Promise<never> {
   if (isInline()) throw new pulumi.RunError("PostgresCluster stopped the operation: see the error logged before");
   process.exit(32); // in Pulumi's SDK: the error has already been reported
 }
+
+/**
+ * Qualifies the stack's name, since another organization may have the same one. A self-managed backend reports "organization"
+ * and may predate projects, so it gets the short name, except in an inline program, which has no Pulumi.yaml to name the project.
+ */
+export function qualifiedStackName(): string {
+  const [organization, stack] = [pulumi.getOrganization(), pulumi.getStack()];
+  return organization === "organization" && !isInline() ? stack : `${organization}/${pulumi.getProject()}/${stack}`;
+}

@@ -95,7 +95,7 @@ groups:
           description: "to see what replay waits for: `npm run psql -- --stack {{ $labels.cluster }} --superuser --node {{ $labels.instance }} -- -d postgres -c \"select wait_event_type, wait_event from pg_stat_activity where backend_type = 'startup'\"`"
           runbook_url: '{{ or $externalLabels.postgres_cluster_docs "docs/" }}runbooks/alerts.md#postgresreplaybehind'
       - alert: PostgresPartDown
-        expr: up{job="postgres-cluster"} < 1
+        expr: (up{job="postgres-cluster"} unless on (cluster, instance) label_replace(postgres_cluster_drained, "instance", "$1", "container", "(.*)")) < 1
         for: 60s
         labels:
           severity: warning

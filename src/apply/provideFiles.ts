@@ -14,9 +14,12 @@ import { findPingError } from "../docker/clusterContainers.ts";
 import type { FileEntry } from "../docker/container.ts";
 import { engineAt } from "../docker/engine.ts";
 import { JobContainer } from "../docker/job.ts";
+import { isOfSecondRepository, refuseUnusableBucket } from "../features/backups/probeBucket.ts";
 import { refuseEmptyDatabase } from "../features/backups/refuseEmptyDatabase.ts";
+import { drainMarkFile } from "../features/drain/mark.ts";
 import { installerConfig } from "../features/serverCertificate/feature.ts";
 import { refuseUnusableCertificate } from "../features/serverCertificate/preflight.ts";
+import { findHost } from "../model/addresses.ts";
 import { bindMountsOf, type ContainerPlan, type NodePlan } from "../model/clusterPlan.ts";
 import type { HostSpec } from "../model/clusterSpec.ts";
 import { paths } from "../model/paths.ts";
@@ -34,7 +37,7 @@ export async function provideFiles(): Promise<void> {
   const { HOST } = process.env;
   const unreachable = HOST && (await findPingError(engineAt()));
   if (unreachable) {
-    say(`host ${HOST} is unreachable; a later \`up\` will write its config files: ${unreachable}`);
+    say(`host ${HOST} is skipped; a later \`up\` will write its config files: ${unreachable}`);
     process.stdout.write(filesDeferredOutput);
     return;
   }
@@ -46,7 +49,7 @@ export async function provideFiles(): Promise<void> {
   const files = declaredFiles(allNodes);
   const image = requireEnv("IMAGE");
   for (const folder of bindMountsOf(containers)) await prepareBindMount(folder, stack, image);
-  const { folder, keeps } = containers.find(({ role }) => role === "backup") ?? {};
+  const { folder, keeps } = containers.find(({ name }) => name === "backup") ?? {};
   const repository = keeps ? process.env[environmentName("backup/pgbackrest.conf")] : undefined;
   await using job = await JobContainer.start({
     stack,
@@ -65,7 +68,15 @@ export async function provideFiles(): Promise<void> {
   if (changed.some(({ path }) => path.startsWith("tls/"))) await refuseRejectedCertificate(job, stack);
   const certificate = changed.find(({ path }) => path === installerConfig);
   if (certificate) await refuseUnusableCertificate(JSON.parse(certificate.text), { stack, image, host: HOST });
-  const wanted = [...files.map(({ path }) => path), ...containers.flatMap(({ installs }) => installs?.file ?? [])];
+  const second = allContainers.find(({ name }) => name === "backup-second");
+  // A new host that does not use the bucket must not depend on it.
+  if (second && changed.some(isOfSecondRepository) && (present.length > 0 || second.host === HOST))
+    await refuseUnusableBucket(stack, image, findHost(JSON.parse(requireEnv("HOSTS")), second.host)!, files);
+  const wanted = [
+    drainMarkFile,
+    ...files.map(({ path }) => path),
+    ...containers.flatMap(({ installs }) => installs?.file ?? []),
+  ];
   const removedNodes = await findRemovedNodes(stack, present, allNodes);
   // A removed node keeps its files: it runs until Pulumi deletes its container, at the end of `up`.
   const stale = present.filter((path) => !wanted.includes(path) && !removedNodes.includes(path.split("/")[0]!));
@@ -74,11 +85,12 @@ export async function provideFiles(): Promise<void> {
   if (stale.length > 0) await job.run(["rm", "-f", ...stale.map((path) => `${paths.config}/${path}`)]);
   await replaceFiles(job, [...changed, ...links]);
   const running = await filterRunning(containers);
-  if (running.length === 0) {
+  // The hook of a client host is told of no node.
+  if (running.length === 0 && allNodes.length > 0) {
     const hasData = nodes.length > 0 && (await hasUsableData(job, nodes, image));
     if (!hasData && !(await hasDataOnOtherHost(stack, image, allNodes)))
       await refuseEmptyDatabase(job, stack, repository !== undefined);
-  } else await reloadContainers(running, unread);
+  } else if (running.length > 0) await reloadContainers(running, unread);
   await recordLoadedFiles(job, texts, image);
   process.stdout.write(hash("sha256", JSON.stringify(files)).slice(0, 16));
 }
@@ -103,6 +115,7 @@ async function hasDataOnOtherHost(stack: string, image: string, nodes: readonly 
 /** Throws a UserError if the cluster's containers, or applications in its network, would reject the new certificate. */
 async function refuseRejectedCertificate(job: JobContainer, stack: string): Promise<void> {
   const secrets = secretFiles();
+  if (!secrets["tls/node.pem"]) return; // a client host without a pooler
   const tls = { authorities: secrets["tls/ca.crt"]!, certificate: secrets["tls/node.pem"]! };
   await refuseInvalidCertificate(job, stack, tls);
   await refuseUntrustedCertificate(job, stack, tls);
@@ -134,8 +147,8 @@ function declaredFiles(nodes: readonly NodePlan[]): FileEntry[] {
     ...nodes.map(({ name }) => ({ path: `${name}/cluster.yml`, link: "../patroni.yml" })),
     // Backup secrets are stored separately and linked in, because a restore needs them without the config of the cluster's servers.
     ...Object.keys(secrets)
-      .filter((path) => path.startsWith("backup/secrets/"))
-      .map((path) => ({ path: path.replace("secrets", "conf.d"), link: path.replace("backup", "..") })),
+      .filter((path) => path.endsWith("/secrets/secrets.conf"))
+      .map((path) => ({ path: path.replace("secrets", "conf.d"), link: "../secrets/secrets.conf" })),
   ];
 }
 

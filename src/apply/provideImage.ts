@@ -11,7 +11,7 @@ export async function provideImage(): Promise<void> {
   const engine = engineAt();
   const sourceHosts = requireEnv("OTHERS").split(" ").filter(Boolean);
   const unreachable = await findPingError(engine);
-  if (unreachable) say(`this host is unreachable and keeps its current image: ${unreachable}`);
+  if (unreachable) say(`this host is skipped and keeps its current image: ${unreachable}`);
   else await distributeImage(engine, image, sourceHosts, say);
   process.stdout.write(image.name);
 }

@@ -1,6 +1,12 @@
 import { containerOf } from "../docker/clusterContainers.ts";
-import { backupContainerFor } from "../features/backups/feature.ts";
-import { type Backup, readBackups, type ScopeBackups } from "../features/backups/readBackups.ts";
+import { type Backup, findActiveService, readBackups, type ScopeBackups } from "../features/backups/readBackups.ts";
+import {
+  type BackupService,
+  backupContainerFor,
+  chooseRepository,
+  type RepositoryName,
+  repositoriesOf,
+} from "../features/backups/services.ts";
 import type { ClusterPlan } from "../model/clusterPlan.ts";
 import { Patroni } from "../postgres/patroni.ts";
 import { loadPlan } from "../reconcile/loadPlan.ts";
@@ -12,14 +18,19 @@ import { UserError } from "../util/userError.ts";
 
 interface BackupOptions {
   readonly stack: string;
+  readonly repository?: RepositoryName;
+  readonly json?: boolean;
   /** By default the backup is differential, if a full one exists. */
   readonly full?: boolean;
   readonly onlyProve?: boolean;
 }
 
 /** Takes a backup now, and runs a restore test on it. */
-export async function backup({ stack, full, onlyProve }: BackupOptions): Promise<number> {
-  const plan = await loadPlanWithBackups(stack);
+export const backup = (options: BackupOptions): Promise<number> =>
+  onEachRepository(options, (plan, service) => takeBackup(plan, service, options));
+
+async function takeBackup(plan: ClusterPlan, service: BackupService, { stack, full, onlyProve }: BackupOptions) {
+  if (service.kind === "second") process.stderr.write("The second repository:\n");
   const args = onlyProve ? ["prove"] : ["now", full ? "full" : "diff"];
   const { scopes } = plan;
   for (const scope of scopes) {
@@ -30,23 +41,38 @@ export async function backup({ stack, full, onlyProve }: BackupOptions): Promise
         `No primary was found, so the backup may wait for minutes and then fail. Details: ${commandLine("status")} --stack ${stack}`,
       );
     }
-    await containerOf(plan, backupContainerFor(plan, name)).runStreaming(["backup", ...args, stanza], say);
+    await containerOf(plan, backupContainerFor(plan, name, service)).runStreaming(["backup", ...args, stanza], say);
   }
-  return 0;
 }
 
 /** Lists the backups. Exit code 1 if the last attempt failed. */
-export async function backups({ stack, json }: { readonly stack: string; readonly json?: boolean }): Promise<number> {
-  const scopes = await readBackups(await loadPlanWithBackups(stack));
-  process.stdout.write(json ? `${JSON.stringify(scopes, null, 2)}\n` : scopes.map(render).join("\n"));
-  return scopes.some(({ fault }) => fault) ? 1 : 0;
+export async function backups(options: BackupOptions): Promise<number> {
+  const scopes: ScopeBackups[] = [];
+  const code = await onEachRepository(options, async (plan, service) =>
+    scopes.push(...(await readBackups(plan, service))),
+  );
+  process.stdout.write(options.json ? `${JSON.stringify(scopes, null, 2)}\n` : scopes.map(render).join("\n"));
+  return scopes.some(({ fault }) => fault) ? 1 : code;
 }
 
-async function loadPlanWithBackups(stack: string): Promise<ClusterPlan> {
+/** One repository's failure does not keep `work` from the other. Returns the exit code. */
+async function onEachRepository(
+  { stack, repository }: BackupOptions,
+  work: (plan: ClusterPlan, service: BackupService) => Promise<unknown>,
+): Promise<number> {
   const plan = await loadPlan(stack);
-  if (!plan.backups) throw new UserError(`Stack ${stack} has no backups: its \`backups\` are turned off.`);
+  const chosen = chooseRepository(plan, repository);
+  const services = repository ? [chosen] : repositoriesOf(plan);
   await prepare({ docker: "answers", cluster: stack });
-  return plan;
+  let code = 0;
+  for (const service of services) {
+    await work(plan, service.kind ? service : await findActiveService(plan)).catch((error) => {
+      if (services.length === 1 || !(error instanceof UserError)) throw error;
+      process.stderr.write(`${error.message}\n`);
+      code = 1;
+    });
+  }
+  return code;
 }
 
 function render(info: ScopeBackups): string {
@@ -63,7 +89,7 @@ function render(info: ScopeBackups): string {
     describeRestoreTest(each),
   ]);
   const lines = [
-    `${scope}:`,
+    `${scope}${info.repository ? ", second repository" : ""}:`,
     rows.length > 0 && textTable(["backup", "kind", "restorable from", "database", "stored", "restore test"], rows),
     describeRecoveryWindow(info, now),
     ...damage.map((each) => `Damaged: ${each}`),

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { containerOf } from "../docker/clusterContainers.ts";
 import { Container } from "../docker/container.ts";
-import { type ClusterPlan, clientScope } from "../model/clusterPlan.ts";
+import { allContainers, type ClusterPlan, clientScope } from "../model/clusterPlan.ts";
 import { Patroni } from "../postgres/patroni.ts";
 import { loadRunningPlan } from "../reconcile/loadPlan.ts";
 import { prepare } from "../toolchain/prepare.ts";
@@ -65,5 +65,7 @@ async function findPrimary(plan: ClusterPlan): Promise<string> {
   return primary.name;
 }
 
-const listContainers = ({ stack, containers }: ClusterPlan): string =>
-  `Stack ${stack} declares: ${containers.map(({ name }) => name).join(", ")}.`;
+const listContainers = (plan: ClusterPlan): string =>
+  `Stack ${plan.stack} declares: ${allContainers(plan)
+    .map(({ name }) => name)
+    .join(", ")}.`;

@@ -1,8 +1,10 @@
 import type { Deployment } from "../cluster/guard.ts";
 import { previewTakeOver } from "../compat/takeOver.ts";
+import { skipDrainedHosts } from "../features/drain/preflight.ts";
 import { describePackageUpdates } from "../health/checks/packages.ts";
 import { withAddedChanges } from "../model/change.ts";
 import type { ClusterPlan } from "../model/clusterPlan.ts";
+import { findLostHosts } from "../operations/up/lostHosts.ts";
 import { checkEdit, checkTarget, describeDrift, errorFor, findRisks } from "../operations/up/preflight.ts";
 import { explainUnexpectedReplacements } from "../operations/up/replacements.ts";
 import { lostVolumes } from "../operations/up/targetGuards.ts";
@@ -62,11 +64,15 @@ export async function preview(options: PreviewOptions): Promise<number> {
 async function previewChanges({ stack, format, diff, rest }: PreviewOptions): Promise<number> {
   const spec = await loadSpecFromFile(projectDir, stack);
   const prepared = await prepare({ pulumi: true, docker: "install", stack });
-  if (diff) return runPulumi(prepared, ["preview", "--diff", "--stack", stack, ...rest]);
   const plan = planCluster(spec);
   const declared = { spec, plan };
   const state = await readStackState(prepared, stack);
   const { resources } = state;
+  await skipDrainedHosts(plan);
+  const unreachable = await findUnreachableProviders(resources);
+  const options = [...excludeHostArgs(unreachable), ...rest];
+  const hasLostHosts = (await findLostHosts(plan, unreachable)).length > 0;
+  if (diff && !hasLostHosts) return runPulumi(prepared, ["preview", "--diff", "--stack", stack, ...options]);
   const deployment: Deployment = {
     ...declared,
     state: Promise.resolve(state),
@@ -88,8 +94,10 @@ async function previewChanges({ stack, format, diff, rest }: PreviewOptions): Pr
   const applied = readLastApplied(resources);
   const checked = await checkEdit(deployment);
   const warnings = [...target.warnings, ...checked.warnings].flatMap((each) => each.split("\n"));
-  const options = [...excludeHostArgs(await findUnreachableProviders(resources)), ...rest];
-  const steps = await readPreviewSteps(prepared, stack, options, { [preflightDrift]: checked.driftSummary });
+  if (hasLostHosts) warnings.push("Pulumi cannot list its steps until `up` has removed the lost hosts from its state.");
+  const steps = hasLostHosts
+    ? []
+    : await readPreviewSteps(prepared, stack, options, { [preflightDrift]: checked.driftSummary });
   const edited = steps.filter(({ op }) => !["same", "read", "refresh"].includes(op));
   const isNew = applied === undefined && edited.length === steps.length;
   const ofEdit = checked.changes ?? compareDeclarations(undefined, isNew ? declared : undefined);
@@ -105,7 +113,9 @@ async function previewChanges({ stack, format, diff, rest }: PreviewOptions): Pr
   const notes = [
     !applied && !isNew && "the first `up` did not complete: the next one resumes it",
     changes.list.length === 0 && drift.join("; "),
-    changes.list.length + edited.length === 0 && `nothing changes: ${count} resources stay as they are`,
+    changes.list.length + edited.length === 0 &&
+      !hasLostHosts &&
+      `nothing changes: ${count} resources stay as they are`,
   ];
   // The impact is not known then, so the headline must not say that nothing changes.
   const note = checked.objection?.result === "unknown" ? undefined : notes.find((each) => each);

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { hashImage } from "../docker/buildImage.ts";
 import type { Declared } from "../model/change.ts";
-import type { ClusterPlan } from "../model/clusterPlan.ts";
+import { allContainers, type ClusterPlan } from "../model/clusterPlan.ts";
 import { compareDeclarations } from "../plan/changes/compare.ts";
 import { changedTexts, isRefused, type Review } from "../plan/changes/review.ts";
 import { specEnvironment, specFromEnvironment } from "../plan/recordedSpec.ts";
@@ -125,7 +125,7 @@ async function planWithCode(folder: string, stack: string, codeFolder: string): 
   return {
     spec,
     plan,
-    containers: Object.fromEntries(plan.containers.map((each) => [each.name, containerArgs(inputs, each)])),
+    containers: Object.fromEntries(allContainers(plan).map((each) => [each.name, containerArgs(inputs, each)])),
     schema: Object.fromEntries(schema),
   };
 }

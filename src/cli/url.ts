@@ -6,6 +6,8 @@ import {
   publicConnectionString,
 } from "../cluster/proxy/connectionString.ts";
 import { chooseLogin, type LoginOptions } from "../cluster/proxy/login.ts";
+import { allHosts, describeAllowedHosts, findHost } from "../model/addresses.ts";
+import type { ClusterPlan } from "../model/clusterPlan.ts";
 import { stackConfigPath } from "../model/clusterSpec.ts";
 import { proxyHostName } from "../model/paths.ts";
 import { features } from "../plan/features.ts";
@@ -19,6 +21,8 @@ export interface UrlOptions extends LoginOptions {
   readonly direct?: boolean;
   /** By the name of `serverCertificate`. */
   readonly public?: boolean;
+  /** For an application on this host. */
+  readonly host?: string;
   readonly readOnly?: boolean;
   /** For a container in the cluster's network, instead of a client on this machine. */
   readonly container?: boolean;
@@ -32,14 +36,23 @@ export async function url(options: UrlOptions): Promise<number> {
   const plan = { ...applied.plan, owner, database };
   const { port, inside } = endpointOf(applied, options);
   const caFile = caFileOf(options.stack, prepared.project);
+  const address = options.host && addressOnHost(plan, options.host);
   const render = () => {
     if (options.direct) return directConnectionString(plan, password, caFile, options);
     if (options.public) return publicConnectionString(plan, port, password);
     if (options.container) return containerConnectionString(plan, password, inside);
+    if (address) return containerConnectionString(plan, password, `${address}:${port}`);
     return connectionString(plan, port, password, caFile);
   };
   process.stdout.write(`${render()}\n`);
   return 0;
+}
+
+function addressOnHost(plan: ClusterPlan, name: string): string {
+  const host = findHost(allHosts(plan), name);
+  if (!host)
+    throw new UserError(`${plan.stack} has no host ${name}. --host takes: ${describeAllowedHosts(allHosts(plan))}.`);
+  return host.role === "client" ? "127.0.0.1" : host.address;
 }
 
 /** The published port, and the address within the cluster's network. */

@@ -33,7 +33,8 @@ async function removeStaleOnSite(
     if (listed?.exitCode !== 0) continue;
     const members = listed.stdout.trimEnd().split("\n");
     for (const [id, , memberName, peer, client] of members.map((line) => line.split(", "))) {
-      if (declared.includes(peer!)) continue;
+      if (declared.includes(peer!) || plan.drained?.some(({ containers }) => containers.includes(memberName!)))
+        continue;
       if (client && (await container.exec(["sh", "-c", respondsScript, client])).exitCode === 0) continue;
       const label = memberName || "(never started)";
       await repair(`remove etcd member ${label}`, () => container.run([...etcdctl, "member", "remove", id!]));

@@ -80,6 +80,7 @@ export interface EditContext extends Deployment {
   /** The name of the image to be deployed. */
   readonly image: string;
   readonly connections: Connections;
+  /** Of the declared hosts. The applied plan may have other machines, even under the same names. */
   readonly unreachableHosts: Promise<ReadonlyMap<string | undefined, string>>;
 }
 

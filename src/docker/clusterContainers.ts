@@ -1,10 +1,10 @@
 import type Docker from "dockerode";
-import { findHost, isMultiHost } from "../model/addresses.ts";
-import { type ClusterPlan, containerNameOf, psqlOnPrimary } from "../model/clusterPlan.ts";
+import { allHosts, findHost, type Hosts, isMultiHost } from "../model/addresses.ts";
+import { type ClusterPlan, containerNameOf, hostOf, psqlOnPrimary } from "../model/clusterPlan.ts";
 import { labels } from "../model/labels.ts";
 import { logsCommand } from "../util/commandLine.ts";
 import { Container } from "./container.ts";
-import { engineAt } from "./engine.ts";
+import { engineAddressOf, engineAt } from "./engine.ts";
 
 /** The parts of a plan that are needed to locate a cluster's containers. */
 export type ContainerLocations = Pick<
@@ -12,19 +12,23 @@ export type ContainerLocations = Pick<
   "stack" | "containers" | "hosts" | "scopes" | "postgres" | "logical"
 >;
 
-export const engineOf = ({ hosts }: Pick<ContainerLocations, "hosts">, host: string | undefined): Docker =>
-  engineAt(findHost(hosts, host)?.docker);
+export const engineOf = (plan: Hosts, host: string | undefined): Docker =>
+  engineAt(findHost(allHosts(plan), host)?.docker);
 
 /** The Engines of a cluster's hosts, except unreachable ones. */
-export async function findReachableEngines(plan: Pick<ContainerLocations, "hosts">): Promise<readonly Docker[]> {
-  const unreachable = await findUnreachableHosts(plan);
-  return plan.hosts.filter(({ name }) => !unreachable.has(name)).map(({ docker }) => engineAt(docker));
+export async function findReachableEngines(plan: Hosts): Promise<readonly Docker[]> {
+  const hosts = allHosts(plan);
+  const unreachable = await findUnreachableHosts({ hosts });
+  return hosts.filter(({ name }) => !unreachable.has(name)).map(({ docker }) => engineAt(docker));
 }
 
 /** The plan without the nodes on unreachable hosts, and without scopes that this leaves empty. */
 export async function withoutUnreachableNodes(plan: ClusterPlan): Promise<ClusterPlan> {
-  const unreachable = await findUnreachableHosts(plan);
-  const nodes = plan.nodes.filter(({ host }) => !unreachable.has(host));
+  return withoutNodesOn(plan, await findUnreachableHosts(plan));
+}
+
+export function withoutNodesOn(plan: ClusterPlan, hosts: Pick<Set<string | undefined>, "has">): ClusterPlan {
+  const nodes = plan.nodes.filter(({ host }) => !hosts.has(host));
   const scopes = plan.scopes.map((scope) => ({
     ...scope,
     nodes: scope.nodes.filter((name) => nodes.some((node) => node.name === name)),
@@ -34,9 +38,9 @@ export async function withoutUnreachableNodes(plan: ClusterPlan): Promise<Cluste
 
 /** A cluster's container by its name in the plan, bound to the Engine of its host. Only this function does that lookup. */
 export function containerOf(plan: ContainerLocations, name: string): Container {
-  const host = plan.containers.find((each) => each.name === name)?.host;
+  const host = hostOf(plan, name);
   const commands = { logs: logsCommand(plan.stack, name), psql: psqlOnPrimary(plan, name) };
-  return new Container(containerNameOf(plan, name), engineOf(plan, host), findHost(plan.hosts, host), commands);
+  return new Container(containerNameOf(plan, name), engineAt(host?.docker), host, commands);
 }
 
 /** Maps each unreachable host's name to its error. Empty for a single-host cluster, where the request itself will fail. */
@@ -48,8 +52,13 @@ export async function findUnreachableHosts({
   return new Map((await Promise.all(pings)).flatMap(([name, error]) => (error === undefined ? [] : [[name, error]])));
 }
 
+/** An environment variable with the addresses of the Engines that a deployment leaves alone. They count as unreachable. */
+export const drainedEngines = "POSTGRES_CLUSTER_DRAINED";
+export const drainedError = "the host is drained";
+
 /** Pings an Engine. Returns the error message if that fails or times out, otherwise undefined. */
 export async function findPingError(engine: Docker): Promise<string | undefined> {
+  if (process.env[drainedEngines]?.split(" ").includes(engineAddressOf(engine)!)) return drainedError;
   const timeout = new Promise<string>((resolve) => setTimeout(resolve, 8_000, "no answer within 8 s").unref());
   const ping = engine.ping().then(
     () => undefined,

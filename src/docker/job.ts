@@ -25,6 +25,8 @@ export interface JobOptions {
   readonly network?: string;
   /** Runs as root, with only the Linux capabilities needed to change the owners and modes of files. */
   readonly chown?: boolean;
+  /** By default, nothing is logged. */
+  readonly logging?: { readonly driver: string; readonly options: Readonly<Record<string, string>> };
   /** In bytes; unlimited if omitted. */
   readonly limits?: { readonly memory: number; readonly shmSize: number };
 }
@@ -58,6 +60,7 @@ export class JobContainer implements AsyncDisposable {
       limits,
       network,
       chown,
+      logging = { driver: "none", options: {} },
     } = options;
     await removeNeverStarted(stack, engine);
     const name = `${stack}-${purpose}-${randomUUID().slice(0, 8)}`;
@@ -73,7 +76,7 @@ export class JobContainer implements AsyncDisposable {
       NetworkDisabled: network === undefined, // network "none" alone takes 0.25 s to set up, like a real one
       HostConfig: {
         AutoRemove: true,
-        LogConfig: { Type: "none", Config: {} },
+        LogConfig: { Type: logging.driver, Config: logging.options },
         NetworkMode: network ?? "none",
         CapDrop: ["ALL"],
         ...(chown && { CapAdd: ["CHOWN", "DAC_OVERRIDE", "FOWNER"] }),

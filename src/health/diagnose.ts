@@ -90,6 +90,8 @@ function withDependencies({ nodes }: Pick<ClusterPlan, "nodes">, finding: Findin
       return needing(finding, ...own, "writes");
     case "backup":
       return breaking(needing(finding, ...reaching("backup"), "disk backup"), "repository");
+    case "second-backup":
+      return breaking(needing(finding, ...reaching("backup-second")), "second repository");
     case "archive":
       return breaking(needing(finding, ...reaching("backup"), "repository"), "archive");
     case "closed":

@@ -1,4 +1,5 @@
-import { clientScope, containerPlanOf } from "../model/clusterPlan.ts";
+import { withKind } from "../features/backups/services.ts";
+import { clientScope } from "../model/clusterPlan.ts";
 import { type Finding, headlineOf } from "../model/finding.ts";
 import { describeExhaustedConnections, type Evidence, membersOf, primaryOf, serverOf } from "../observe/evidence.ts";
 import { formatMinute } from "../util/units.ts";
@@ -16,7 +17,7 @@ export interface Impact {
 /** `down`: why clients cannot write. */
 export const describeImpact = (evidence: Evidence, findings: readonly Finding[], down: readonly string[]): Impact => ({
   clients: down.length > 0 ? describeOutage(down[0]!) : describeClients(evidence, findings),
-  recovery: describeRecovery(evidence, findings),
+  recovery: describeRecovery(evidence, findings) + describeSecondRepository(evidence, findings),
 });
 
 const describeOutage = (reason: string) =>
@@ -46,6 +47,7 @@ const clientChecks = [
   "lost",
   "clients",
   "pool",
+  "client-host",
   "locks",
   "queue",
   "crashes",
@@ -77,11 +79,16 @@ function describeClients(evidence: Evidence, findings: readonly Finding[]): stri
 
 export const recoveryUnknown = "Whether backups and point-in-time recovery work is unknown";
 
-function describeRecovery({ plan, containers, backups }: Evidence, findings: readonly Finding[]): string {
+function describeRecovery(
+  { plan, containers, backups, backupService }: Evidence,
+  findings: readonly Finding[],
+): string {
   if (!plan.backups) return "Backups are turned off, so point-in-time recovery is not possible";
-  const { state } = containers.backup!;
+  const { host } = backupService ?? plan.backups;
+  const { state = "drained" } = containers[withKind("backup", backupService ?? {})] ?? {};
   const stopped = "no backups are taken and no WAL is archived, so point-in-time recovery does not cover new commits";
-  if (state === "unknown") return `While host ${containerPlanOf(plan, "backup").host} is down, ${stopped}`;
+  if (state === "unknown") return `While host ${host} is down, ${stopped}`;
+  if (state === "drained") return `While host ${host} is drained, ${stopped}`;
   if (state !== "running") return `Without the backup container, ${stopped}`;
   if ("noAnswer" in backups || backups.some(({ isScanning }) => isScanning)) return recoveryUnknown;
   const fault = findings.find(({ ok, check }) => !ok && (check === "backup" || check === "archive"));
@@ -95,4 +102,11 @@ function describeRecovery({ plan, containers, backups }: Evidence, findings: rea
   // Without a primary, or without the network, nothing shows that WAL still arrives.
   const isUnproven = !archive || findings.some(({ breaks }) => breaks?.includes("network backup"));
   return isUnproven ? `Backups exist; ${window} to the last archived WAL` : `Backups work; ${window}`;
+}
+
+function describeSecondRepository({ plan, secondBackups = [] }: Evidence, findings: readonly Finding[]): string {
+  if (!plan.backups?.second) return "";
+  const since = "noAnswer" in secondBackups ? undefined : secondBackups[0]?.restorableSince;
+  const works = since && findings.every(({ check, ok }) => check !== "second-backup" || ok);
+  return `. The second repository ${works ? `works, and reaches back to ${formatMinute(since)}` : "is not up to date"}`;
 }

@@ -3,6 +3,7 @@ import { formatEndpoints } from "../cluster/proxy/connectionString.ts";
 import { type EndpointState, firstReachable, probeEndpoints } from "../cluster/proxy/endpointProbe.ts";
 import { endpointNeeds, endpointRemedy, examineEndpoints } from "../cluster/proxy/unreachableEndpoints.ts";
 import { checkPublishAddress, publishAddressRemedy } from "../docker/ports.ts";
+import { withoutDrainedHosts } from "../features/drain/runtime.ts";
 import { isMultiHost } from "../model/addresses.ts";
 import { type ClusterPlan, containerPlanOf, containersWithRole } from "../model/clusterPlan.ts";
 import { breaking, type Finding, fail, needing } from "../model/finding.ts";
@@ -79,7 +80,8 @@ export async function readStatusWithEvidence(
   return isInconclusive ? readOnce(plan, connections, packages) : first;
 }
 
-async function readOnce(plan: ClusterPlan, connections: Connections, packages: GatherOptions["packages"]) {
+async function readOnce(declared: ClusterPlan, connections: Connections, packages: GatherOptions["packages"]) {
+  const plan = await withoutDrainedHosts(declared);
   const [evidence, endpoints] = await Promise.all([
     gather(plan, connections, { load: true, packages }).evidence,
     probeEndpoints(plan, plan.port),
@@ -100,12 +102,15 @@ async function readOnce(plan: ClusterPlan, connections: Connections, packages: G
     return { ...memberStatus(evidence, name), ...(host && { host }) };
   });
   const backups = findings.flatMap(({ check, ok, node, detail, remedy }) => {
-    const prefix = plan.scopes.length > 1 && node ? `${node}: ` : "";
-    return ok && (["backup", "archive", "packages", "upgrade"].includes(check) || (check === "site" && !remedy))
+    const prefix = (plan.scopes.length > 1 || check === "client-host") && node ? `${node}: ` : "";
+    return ok &&
+      (["backup", "archive", "packages", "upgrade"].includes(check) ||
+        (["site", "client-host", "second-backup"].includes(check) && !remedy))
       ? [`${check}: ${prefix}${detail}`]
       : [];
   });
   const impact = describeImpact(evidence, findings, down);
+  if (!plan.backups) backups.push("backup: no backups are taken: they are turned off");
   const status: Status = { stack: plan.stack, mode: plan.mode, health, ...impact, down, faults, members, backups };
   return { status, evidence };
 }

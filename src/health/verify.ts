@@ -1,3 +1,4 @@
+import { withoutDrainedHosts } from "../features/drain/runtime.ts";
 import type { ClusterPlan } from "../model/clusterPlan.ts";
 import type { Secrets } from "../model/secrets.ts";
 import type { GatherOptions } from "../observe/evidence.ts";
@@ -26,12 +27,13 @@ const gracePeriodMs = 5_000;
  * log in. Changes nothing but that row. Retries for a few seconds, so that transient faults are not reported.
  */
 export async function verify(
-  plan: ClusterPlan,
+  declared: ClusterPlan,
   secrets: Secrets,
   connections: Connections,
   options: GatherOptions = {},
 ): Promise<Report> {
   const start = performance.now();
+  const plan = await withoutDrainedHosts(declared);
   for (let attempt = 1; ; attempt++) {
     const gathering = gather(plan, connections, { ...options, secrets });
     const context: ProbeContext = { plan, secrets, connections, servers: gathering.servers };

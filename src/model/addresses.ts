@@ -1,4 +1,4 @@
-import type { HostSpec } from "./clusterSpec.ts";
+import type { ClusterSpec, HostSpec } from "./clusterSpec.ts";
 import { internalHostName } from "./paths.ts";
 
 /**
@@ -14,6 +14,11 @@ export const servicePorts = {
   peers: 2380,
 } as const;
 export type Service = keyof typeof servicePorts;
+
+export type Hosts = Pick<ClusterSpec, "hosts" | "clientHosts">;
+
+/** The database hosts, followed by the client hosts. */
+export const allHosts = ({ hosts, clientHosts = [] }: Hosts): readonly HostSpec[] => [...hosts, ...clientHosts];
 
 /** Finds a host by name. Undefined if no such host is declared. */
 export const findHost = (hosts: readonly HostSpec[], host: string | undefined): HostSpec | undefined =>
@@ -31,6 +36,12 @@ export const isMultiHost = ({ hosts }: { readonly hosts: readonly HostSpec[] }):
 export function clientHost(publishAddress: string): string {
   if (publishAddress === "0.0.0.0") return "127.0.0.1";
   return publishAddress === "::" ? "::1" : publishAddress;
+}
+
+/** `publishAddress` before and after an edit. With `hosts`, its default is the first host's address, and an edit of that is no edit of the key. */
+export function publishAddressesOf(old: ClusterSpec, spec: ClusterSpec): [string, string] {
+  const isDefault = (each: ClusterSpec) => isMultiHost(each) && each.publishAddress !== "0.0.0.0";
+  return [(isDefault(old) && isDefault(spec) ? spec : old).publishAddress, spec.publishAddress];
 }
 
 export interface Address {

@@ -1,5 +1,5 @@
 import { superuserPsql } from "../util/commandLine.ts";
-import { findHost, type PublishedPorts } from "./addresses.ts";
+import { allHosts, findHost, type Hosts, type PublishedPorts } from "./addresses.ts";
 import type { ClusterSpec, HostSpec, ResourcesSpec } from "./clusterSpec.ts";
 import { defaultVersion, versionOf } from "./postgres/versions.ts";
 
@@ -12,8 +12,10 @@ export interface ClusterPlan extends Omit<ClusterSpec, "nodes"> {
   readonly network: string;
   /** The role that owns the application's database and that applications log in with. It has the database's name. */
   readonly owner: string;
-  /** All containers: nodes, arbiters, proxies, and those that features add. */
+  /** The containers on the database hosts: nodes, arbiters, proxies, and those that features add. */
   readonly containers: readonly ContainerPlan[];
+  /** The proxies and poolers on `clientHosts`. They are kept apart, so that nothing depends on them by default. */
+  readonly clientContainers?: readonly ContainerPlan[];
   /** The containers that run PostgreSQL. */
   readonly nodes: readonly NodePlan[];
   /**
@@ -139,6 +141,23 @@ export const clientScope = (plan: ClientRouting & Pick<ClusterPlan, "scopes">): 
 export const isClientScope = (plan: ClientRouting, scope: string): boolean =>
   scope === (plan.logical?.publisher ?? scopeOf(plan.stack, versionOf(plan)));
 
+type Containers = Pick<ClusterPlan, "containers" | "clientContainers">;
+
+export const allContainers = ({ containers, clientContainers = [] }: Containers): readonly ContainerPlan[] => [
+  ...containers,
+  ...clientContainers,
+];
+
+/** The plan with the client hosts among `hosts` and `containers`, for work that is the same on every Docker Engine. */
+export function withClientHosts(plan: ClusterPlan): ClusterPlan {
+  const { clientHosts, clientContainers, ...rest } = plan;
+  return { ...rest, hosts: allHosts(plan), containers: allContainers(plan) };
+}
+
+/** The host of a container. For one that is not declared, only a single-host cluster has an answer. */
+export const hostOf = (plan: Hosts & Containers, name: string): HostSpec | undefined =>
+  findHost(allHosts(plan), allContainers(plan).find((each) => each.name === name)?.host);
+
 /** Finds a container's plan by name, and throws if there is none. */
 export function containerPlanOf({ containers }: Pick<ClusterPlan, "containers">, name: string): ContainerPlan {
   const container = containers.find((each) => each.name === name);
@@ -179,8 +198,7 @@ export function dockerCommand(
   command: string,
   name: string,
 ): string {
-  const host = findHost(plan.hosts, plan.containers.find((each) => each.name === name)?.host);
-  return dockerCommandOnHost(host, command, containerNameOf(plan, name));
+  return dockerCommandOnHost(hostOf(plan, name), command, containerNameOf(plan, name));
 }
 
 /** A Docker command for a container on `host`, with `-H` if the host has its own Engine address. */
@@ -189,6 +207,10 @@ export const dockerCommandOnHost = (host: HostSpec | undefined, command: string,
 
 /** The volume of the backup repository. Like the nodes' data, it is retained when the stack is destroyed. */
 export const backupsVolume = (stack: string): string => `${stack}-backups`;
+
+/** For each repository, the container that has the backups of the cluster's PostgreSQL version. */
+export const repositoryContainers = ({ backups }: Pick<ClusterSpec, "backups">): string[] =>
+  backups ? ["backup", ...(backups.second ? ["backup-second"] : [])] : [];
 
 /** A port of the proxy, which routes to those of `nodes` that currently have `role`. */
 export interface Listener {

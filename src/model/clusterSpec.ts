@@ -25,8 +25,10 @@ export interface ClusterSpec {
   readonly database: string;
   /** In declared order; a node is identified by its name. */
   readonly nodes: readonly NodeSpec[];
-  /** The cluster's Docker hosts. If none are declared, one unnamed entry for the current Docker Engine. */
+  /** The cluster's database hosts. If none are declared, one unnamed entry for the current Docker Engine. */
   readonly hosts: readonly HostSpec[];
+  /** The entries of the key `hosts` with `role: client`, which are not in `hosts` here. Undefined if there are none. */
+  readonly clientHosts?: readonly HostSpec[];
   /** The DNS name by which remote clients reach the host, or all hosts. */
   readonly dnsName?: string;
   /** Multi-host clusters only: the first port of the range that the hosts use among themselves. */
@@ -65,6 +67,7 @@ export interface HostSpec {
   readonly docker?: string;
   /** Set on all hosts or on none. */
   readonly site?: string;
+  readonly role?: "client";
 }
 
 export interface NodeSpec {

@@ -1,4 +1,13 @@
-import { arbiterPorts, clientHost, findHost, nameOnHost, nodePorts, type Service, servicePorts } from "./addresses.ts";
+import {
+  allHosts,
+  arbiterPorts,
+  clientHost,
+  findHost,
+  nameOnHost,
+  nodePorts,
+  type Service,
+  servicePorts,
+} from "./addresses.ts";
 import { type ClusterPlan, type ContainerPlan, type NodePlan, type PortPlan, scopeOf } from "./clusterPlan.ts";
 import type { ClusterSpec, HostSpec, NodeSpec } from "./clusterSpec.ts";
 import { internalHostName, paths, proxyHostName } from "./paths.ts";
@@ -27,23 +36,24 @@ const interHostPorts = (host: HostSpec | undefined, published: ContainerPlan["pu
     return { key: "internalPorts", internal: servicePorts[service as Service], external, address: host!.address };
   });
 
-/** Plans one container of `role` on each host. */
+/** Plans one container of `role` on each of `hosts`. */
 export function planOnEachHost(
   spec: ClusterSpec,
   role: string,
   overrides: (name: string, host: HostSpec) => Parameters<typeof planContainer>[2],
+  hosts = spec.hosts,
 ): ContainerPlan[] {
-  return spec.hosts.map((host) => {
+  return hosts.map((host) => {
     const name = nameOnHost(role, host);
     return planContainer(spec, role, { name, ...(host.name && { host: host.name }), ...overrides(name, host) });
   });
 }
 
 /** The address on which a host publishes client ports: its own, unless `publishAddress` is a wildcard. */
-export const clientBindAddress = (
-  { publishAddress }: Pick<ClusterSpec, "publishAddress">,
-  { address }: HostSpec,
-): string => (clientHost(publishAddress) === publishAddress ? address : publishAddress);
+export function clientBindAddress({ publishAddress }: Pick<ClusterSpec, "publishAddress">, host: HostSpec): string {
+  if (host.role === "client") return "127.0.0.1";
+  return clientHost(publishAddress) === publishAddress ? host.address : publishAddress;
+}
 
 export function planNode(spec: ClusterSpec, node: NodeSpec): NodePlan {
   const { stack, mode, nodes, internalPorts } = spec;
@@ -79,18 +89,23 @@ export const planArbiters = (spec: ClusterSpec): readonly ContainerPlan[] =>
 
 /** Plans a proxy for each host: HAProxy, the endpoint for clients. */
 export const planProxies = (spec: ClusterSpec, listeners: ClusterPlan["listeners"]): readonly ContainerPlan[] =>
-  planOnEachHost(spec, "proxy", (name, host) => ({
-    command: ["haproxy", "-W", "-f", `${paths.config}/haproxy.cfg`],
-    aliases: [...new Set([internalHostName(name), internalHostName("proxy"), proxyHostName(spec.stack)])],
-    ports: listeners.map(({ key, internal, external }) => ({
-      key,
-      internal,
-      external,
-      address: clientBindAddress(spec, host),
-    })),
-    reload: { USR2: ["haproxy.cfg"] },
-    metrics: { port: haproxyMetricsPort, open: true },
-  }));
+  planOnEachHost(
+    spec,
+    "proxy",
+    (name, host) => ({
+      command: ["haproxy", "-W", "-f", `${paths.config}/haproxy.cfg`],
+      aliases: [...new Set([internalHostName(name), internalHostName("proxy"), proxyHostName(spec.stack)])],
+      ports: listeners.map(({ key, internal, external }) => ({
+        key,
+        internal,
+        external,
+        address: clientBindAddress(spec, host),
+      })),
+      reload: { USR2: ["haproxy.cfg"] },
+      metrics: { port: haproxyMetricsPort, open: true },
+    }),
+    allHosts(spec),
+  );
 
 /** The port of HAProxy's Prometheus metrics. */
 export const haproxyMetricsPort = 8405;

@@ -40,6 +40,7 @@ export type Dependency =
   | "databases" // the declared databases and roles exist, and are open
   | "locks" // no lock queue
   | "repository"
+  | "second repository"
   | "archive"
   | `container ${string}` // runs and responds
   | `network ${string}` // the container has the connectivity, addresses and certificates to reach the others

@@ -1,4 +1,5 @@
 import { parse } from "yaml";
+import { allHosts, type Hosts } from "./addresses.ts";
 import type { Declared } from "./change.ts";
 import type { ClusterPlan } from "./clusterPlan.ts";
 import type { ClusterSpec } from "./clusterSpec.ts";
@@ -52,6 +53,6 @@ export function describeAccess({ spec: { publishAddress, nodes, allow }, plan }:
 export const isLoopback = (address: string) => address.startsWith("127.") || address === "::1";
 
 /** The networks of `allow`, and the hosts' own addresses. A host's loopback clients arrive from the gateway of the Docker network. */
-export const allowedNetworks = ({ allow = [], hosts }: Pick<ClusterSpec, "allow" | "hosts">): string[] => [
-  ...new Set([...allow, ...hosts.flatMap(({ address }) => (isLoopback(address) ? [] : `${address}/32`))]),
+export const allowedNetworks = ({ allow = [], ...hosts }: Pick<ClusterSpec, "allow"> & Hosts): string[] => [
+  ...new Set([...allow, ...allHosts(hosts).flatMap(({ address }) => (isLoopback(address) ? [] : `${address}/32`))]),
 ];

@@ -6,6 +6,8 @@ export const labels = {
   node: "postgres-cluster.node",
   /** The published ports of a container that publishes one port twice. */
   ports: "postgres-cluster.ports",
+  /** A declared `logging`. The options themselves are not compared, because an Engine adds its own. */
+  logging: "postgres-cluster.logging",
   /** On a data volume: the `storage.folder` that has its files. */
   folder: "postgres-cluster.folder",
   /** A temporary container, created by a command and removed when it ends. */

@@ -5,6 +5,10 @@ export const paths = {
   ca: "/etc/postgres-cluster/tls/ca.crt",
   /** The cluster's certificate and its key, for servers and clients alike. */
   certificate: "/etc/postgres-cluster/tls/node.pem",
+  /** On a client host: the certificate and key with which the pooler logs in. */
+  poolerLogin: "/etc/postgres-cluster/tls/login.pem",
+  /** The CAs that PostgreSQL trusts if there are such poolers. */
+  loginCas: "/etc/postgres-cluster/tls/logins.crt",
   /** Where an application's container is expected to mount the CA certificate. */
   clientCa: "/etc/postgres-cluster/ca.crt",
   /** Checksums of all config files, for `sha256sum --check`. Written once every container has loaded the files. */

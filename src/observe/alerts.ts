@@ -45,7 +45,7 @@ export const limits = {
   backupFailures: 2,
   /** Fraction of `max_slot_wal_keep_size` that a slot may retain. */
   slot: 0.8,
-  /** Remaining fraction of a certificate's lifetime. `up` renews it in the last third, so less means that `up` is not being run. */
+  /** Remaining fraction of a certificate's lifetime. `up` renews it long before, so less means that `up` is not being run. */
   certificate: 0.1,
   /** Seconds for which package updates may be pending. */
   packages: 30 * daySeconds,
@@ -170,7 +170,7 @@ const warnings: Rules = {
   },
   PostgresPartDown: {
     check: "container",
-    expression: 'up{job="postgres-cluster"}',
+    expression: `(up{job="postgres-cluster"} unless on (cluster, instance) label_replace(${prefix}drained, "instance", "$1", "container", "(.*)"))`,
     below: 1,
     lasts: minuteSeconds,
     says: "{instance} is not responding",

@@ -8,7 +8,7 @@ import {
   findUnreachableHosts,
   listForeignContainers,
 } from "../docker/clusterContainers.ts";
-import { isMultiHost } from "../model/addresses.ts";
+import { isMultiHost, nameOnHost } from "../model/addresses.ts";
 import { type ClusterPlan, clientScope, containersWithRole } from "../model/clusterPlan.ts";
 import { stackConfigPath } from "../model/clusterSpec.ts";
 import { planCluster } from "../plan/planCluster.ts";
@@ -23,11 +23,13 @@ import { runPulumi } from "../pulumi/runPulumi.ts";
 import { refuseOtherEngine } from "../pulumi/sameEngine.ts";
 import { diagnoseSecretsFailure, dropLostSecrets, ensureStack } from "../pulumi/stack.ts";
 import { findStackState, readStackState } from "../pulumi/state.ts";
+import { describeLaterAdoption } from "../pulumi/stateCopy.ts";
+import { findUnreachableProviders, removeHostsFromState } from "../pulumi/unreachableHosts.ts";
 import { prepare } from "../toolchain/prepare.ts";
 import { commandLine } from "../util/commandLine.ts";
 import { createProgress, say } from "../util/progress.ts";
 import { confirm, isInteractive } from "../util/prompt.ts";
-import { UserError } from "../util/userError.ts";
+import { Refusal, UserError } from "../util/userError.ts";
 import { listRelayedDatabases } from "./import/relay.ts";
 import { listSubscribedDatabases } from "./import/subscribe.ts";
 
@@ -159,10 +161,20 @@ async function destroyResources(
   await refuseOtherProject(stack, { resources }); // the first reading may have failed
   // `--forget` skips this check, because it is the workaround for an Engine that is gone.
   await refuseOtherEngine(prepared, stack, resources);
+  const adoption = await describeLaterAdoption(plan, resources);
+  if (adoption) throw new Refusal(adoption);
   await refuseAttachedContainers(stack, engines);
   await refuseRunningImport(plan);
   const recoveryArgs = await recoverInterrupted(prepared, stack, engines);
-  const yesArgs = mustConfirm ? [] : ["--yes", "--skip-preview"];
+  const absent = (await findUnreachableProviders(resources)).filter(({ provider }) =>
+    plan.clientHosts?.some((host) => nameOnHost("host", host) === provider),
+  );
+  if (absent.length > 0) {
+    say(`Unreachable client hosts keep their containers: ${absent.map(({ provider }) => provider).join(", ")}.`);
+    if (mustConfirm && !(await confirm(`Destroy ${stack}?`))) return 1;
+    await removeHostsFromState(prepared, stack, absent);
+  }
+  const yesArgs = mustConfirm && absent.length === 0 ? [] : ["--yes", "--skip-preview"];
   const code = await runPulumi(prepared, ["destroy", "--stack", stack, ...yesArgs, ...recoveryArgs, ...rest]);
   if (code !== 0) await diagnoseSecretsFailure(prepared, stack);
   return code;

@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { refuseDrainedHosts } from "../features/drain/preflight.ts";
 import { verify } from "../health/verify.ts";
 import { type RotationSpec, stackConfigPath } from "../model/clusterSpec.ts";
 import { editStackConfig } from "../plan/stackFile/edit.ts";
@@ -39,6 +40,7 @@ export async function rotate(options: RotateOptions): Promise<number> {
   const { rotation: declared } = await loadSpecFromFile(prepared.project, stack);
   const applied = await appliedCluster(prepared, stack);
   const next = nextRotation(options, declared, applied.spec.rotation);
+  if (options.ca) await refuseDrainedHosts(applied.plan);
   if (next.passwords) await refuseIfChecksFail(applied);
   const file = join(prepared.project, stackConfigPath(stack));
   replaceFile(file, editStackConfig(stack, readFileSync(file, "utf8"), "rotation", next));

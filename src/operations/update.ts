@@ -1,7 +1,8 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { imageNameOf } from "../docker/images.ts";
-import { isMultiHost, nameOnHost } from "../model/addresses.ts";
+import { refuseDrainedHosts } from "../features/drain/preflight.ts";
+import { allHosts, isMultiHost, nameOnHost } from "../model/addresses.ts";
 import type { ClusterPlan } from "../model/clusterPlan.ts";
 import { stackConfigPath } from "../model/clusterSpec.ts";
 import { planCluster } from "../plan/planCluster.ts";
@@ -33,6 +34,7 @@ export async function update({ pool, ...consent }: Consent & { readonly pool?: b
   }
   const prepared = await prepare({ pulumi: true, docker: "answers", stack });
   const plan = planCluster(await loadSpecFromFile(prepared.project, stack));
+  await refuseDrainedHosts(plan);
   const hasPool = plan.containers.some(({ staysConnected }) => staysConnected);
   if (pool && !hasPool) throw new UserError(`${stack} has no pool. Nothing was changed.`);
   const losses = await findLossesOnPrimaries(plan, { allowsDataLoss: consent.allowDataLoss === true });
@@ -80,8 +82,8 @@ export async function rollOut(
 
 /** Returns the `--target` arguments that limit Pulumi to the image, the config files, and these nodes. */
 async function targetArgs(prepared: Prepared, plan: ClusterPlan, nodes: readonly string[]): Promise<readonly string[]> {
-  const { stack, hosts } = plan;
-  const common = hosts.flatMap((host) => [nameOnHost("image", host), nameOnHost("files", host)]);
+  const { stack } = plan;
+  const common = allHosts(plan).flatMap((host) => [nameOnHost("image", host), nameOnHost("files", host)]);
   const names = [...common, ...nodes.flatMap((node) => [node, `${node}-joined`])];
   const { resources } = await readStackState(prepared, stack);
   const recorded = resources.map(({ urn }) => urn).filter((urn) => names.includes(resourceNameOf(urn)));

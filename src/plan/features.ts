@@ -3,6 +3,7 @@ import { backups } from "../features/backups/feature.ts";
 import { slots } from "../features/cdc/feature.ts";
 import { databases } from "../features/databases/feature.ts";
 import { directPorts } from "../features/directPorts/feature.ts";
+import { logging } from "../features/logging/feature.ts";
 import { logical } from "../features/logical/feature.ts";
 import { maxLag } from "../features/maxLag/feature.ts";
 import { monitoring } from "../features/monitoring/feature.ts";
@@ -26,4 +27,5 @@ export const features: readonly Feature[] = [
   backups,
   monitoring,
   notify,
+  logging,
 ];

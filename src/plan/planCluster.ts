@@ -1,7 +1,7 @@
 import { renderEtcd, renderEtcdMember } from "../cluster/config/etcd.ts";
 import { allowingOnly, renderHaproxy } from "../cluster/config/haproxy.ts";
 import { renderMembers, renderNode, renderPatroni } from "../cluster/config/patroni.ts";
-import { isMultiHost, serviceAddress } from "../model/addresses.ts";
+import { allHosts, findHost, isMultiHost, serviceAddress } from "../model/addresses.ts";
 import {
   type ClusterPlan,
   type ContainerPlan,
@@ -26,12 +26,15 @@ export function planCluster(spec: ClusterSpec): ClusterPlan {
   const nodes = spec.nodes.map((node) => planNode(spec, node));
   const listeners = planListeners(spec);
   const arbiters = planArbiters(spec);
-  const containers = [
+  const planned = [
     ...nodes,
     ...arbiters,
     ...planProxies(spec, listeners),
     ...features.flatMap((each) => each.containers?.(spec) ?? []),
   ];
+  const { containers = [], clientContainers } = Object.groupBy(planned, ({ host }) =>
+    findHost(hosts, host) ? "containers" : "clientContainers",
+  );
   const at: AddressResolver = (name, service) => serviceAddress(hosts, containerPlanOf({ containers }, name), service);
   const scopes = [...Map.groupBy(nodes, ({ scope }) => scope)].map(([name, members]) => {
     const stanza = stanzaOf(spec, name);
@@ -45,6 +48,7 @@ export function planCluster(spec: ClusterSpec): ClusterPlan {
     network: stack,
     owner: database,
     containers,
+    ...(clientContainers && { clientContainers }),
     nodes,
     scopes,
     listeners,
@@ -139,7 +143,9 @@ function planListeners(spec: ClusterSpec): Listener[] {
   const { port, readOnlyPort, logical, nodes: specs } = spec;
   const remoteHosts = specs.map((node) => [
     node.name,
-    spec.hosts.filter(({ site }) => site !== siteOf(spec, node)).map(({ name }) => name),
+    allHosts(spec)
+      .filter(({ site }) => site !== siteOf(spec, node))
+      .map(({ name }) => name),
   ]);
   const nodesWithPort = (nodePort?: number) => specs.filter((node) => node.port === nodePort).map(({ name }) => name);
   const nodes = nodesWithPort();

@@ -12,6 +12,9 @@ export const preflightDrift = "POSTGRES_CLUSTER_FOUND";
 /** The value of `preflightDrift` when Pulumi only builds the image: the cluster may be absent, or beyond repair. */
 export const imageBuildOnly = "only the image is made";
 
+/** The value of `preflightDrift` when Pulumi only computes the outputs. The program then leaves Docker as it is. */
+export const outputsOnly = "only the outputs are computed";
+
 /** Replace the pooler's container too, although that disconnects its clients. Set by `update --pool`. */
 export const renewPool = "POSTGRES_CLUSTER_RENEW_POOL";
 

@@ -70,7 +70,7 @@ export async function ensureStack(prepared: Prepared, stack: string, progress: P
     if (salt !== undefined && salt !== encryptionSalt) replaceFile(file, withSalt(text, salt));
     return;
   }
-  if (backend.folder === undefined && (await hasStack(prepared, stack))) return;
+  if (backend.folder === undefined && (await exportStack(prepared, stack)) !== undefined) return;
   const usable = encryptionSalt !== undefined && (hasSecrets || (await passphraseMatches(passphrase, encryptionSalt)));
   if (backend.folder !== undefined && !usable) {
     // Another checkout's salt protects no secret in this file, so it can be replaced.
@@ -88,13 +88,12 @@ export async function ensureStack(prepared: Prepared, stack: string, progress: P
   }
 }
 
-/** Read-only: trying to create the stack would need its lock, which another run may hold or have left behind. */
-async function hasStack(prepared: Prepared, stack: string): Promise<boolean> {
+/** Undefined if the stack does not exist. Read-only: trying to create the stack would need its lock, which another run may hold or have left behind. */
+export async function exportStack(prepared: Prepared, stack: string): Promise<string | undefined> {
   try {
-    await capturePulumi(prepared, ["stack", "export", "--stack", stack, "--non-interactive"]);
-    return true;
+    return await capturePulumi(prepared, ["stack", "export", "--stack", stack, "--non-interactive"]);
   } catch (error) {
-    if (error instanceof CommandError && /no stack named/.test(error.message)) return false;
+    if (error instanceof CommandError && /no stack named/.test(error.message)) return undefined;
     throw error;
   }
 }
@@ -153,9 +152,13 @@ function describeWrongPassphrase(stack: string, { source }: Passphrase): string 
   ].join("\n");
 }
 
+export const adoptAdvice = (stack: string, variables = ""): string =>
+  `If it is lost, take the running cluster over, with its passwords and its CA: ${variables}${commandLine("adopt")} --stack ${stack}`;
+
 /** The advice for a cluster whose state or passphrase is lost. */
 export const lostStateAdvice = (stack: string): string[] => [
-  "If it is permanently lost, the databases are still safe in their data volumes and backups. These two commands remove the",
+  adoptAdvice(stack),
+  "If that is not possible, the databases are still safe in their data volumes and backups. These two commands remove the",
   "containers and recreate the cluster with the same data, and with new passwords and certificates:",
   `  ${commandLine("destroy")} --stack ${stack} --forget`,
   `  ${commandLine("up")} --stack ${stack}`,

@@ -11,6 +11,7 @@ export interface RecordedResource {
   readonly urn: string;
   readonly type: string;
   readonly id?: string;
+  readonly parent?: string;
   /** When the resource was last created or updated. */
   readonly modified?: string;
   /** The resource was deleted, and its replacement has not been created yet. */

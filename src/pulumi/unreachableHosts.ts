@@ -12,6 +12,7 @@ import { type RecordedResource, resourceNameOf } from "./state.ts";
 export interface UnreachableHost {
   /** The provider's name: `host-b`. */
   readonly provider: string;
+  readonly docker: string;
   readonly urn: string;
   readonly urns: readonly string[];
 }
@@ -24,12 +25,12 @@ export async function findUnreachableProviders(
     .map(async ({ urn, inputs }) => {
       if ((await findPingError(engineAt(inputs!.host))) === undefined) return [];
       const urns = resources.flatMap((each) => (each.provider?.startsWith(`${urn}::`) ? each.urn : []));
-      return [{ provider: resourceNameOf(urn), urn, urns }];
+      return [{ provider: resourceNameOf(urn), docker: inputs!.host!, urn, urns }];
     });
   return (await Promise.all(perProvider)).flat();
 }
 
-/** Returns a refusal if a host that has no resources yet is unreachable: Pulumi can only skip resources that exist. */
+/** Returns a refusal if a host that has no resources yet, or a new Engine address, is unreachable: Pulumi can only skip resources that exist. */
 export async function describeUnreachableNewHosts(
   { hosts }: ClusterPlan,
   resources: readonly RecordedResource[],
@@ -37,8 +38,10 @@ export async function describeUnreachableNewHosts(
 ): Promise<string | undefined> {
   const perHost = hosts.map(async (host) => {
     const { name, docker } = host;
-    if (!docker || resources.some(({ provider }) => provider?.includes(`::${prefix}${nameOnHost("host", host)}::`)))
-      return [];
+    const providerName = `::${prefix}${nameOnHost("host", host)}`;
+    const hasResources = resources.some(({ provider }) => provider?.includes(`${providerName}::`));
+    const recorded = resources.find(({ urn }) => urn.endsWith(providerName))?.inputs?.host;
+    if (!docker || (hasResources && (recorded ?? docker) === docker)) return [];
     const error = await findPingError(engineAt(docker));
     if (error === undefined) return [];
     const check = docker.startsWith("ssh://")

@@ -58,7 +58,7 @@ export async function appliedCluster(prepared: Prepared, stack: string): Promise
       : "pulumi up";
     throw new UserError(`No \`up\` of stack ${stack} has completed with this Pulumi state, so it has no passwords.
 For a new cluster, run \`${command}\`.
-For one that was created elsewhere, use its state (PULUMI_BACKEND_URL) and passphrase. Its clients are not affected.`);
+For one that was created elsewhere, use its state (PULUMI_BACKEND_URL) and passphrase, or: ${commandLine("adopt")} --stack ${stack}`);
   }
   const spec = specFromEnvironment(environment);
   const plan = planCluster(spec);
@@ -114,13 +114,16 @@ async function exportState(prepared: Prepared, stack: string): Promise<string> {
 
 interface ExportedState {
   readonly deployment?: {
-    readonly resources?: readonly { readonly urn: string; readonly inputs?: { readonly environment?: object } }[];
+    readonly resources?: readonly RecordedResource[];
   };
 }
 
-/** Pulumi exports a secret value as an object whose `plaintext` holds the value's JSON. */
 function hookEnvironment({ deployment }: ExportedState, name: string): Readonly<Record<string, string>> | undefined {
-  const hook = deployment?.resources?.find(({ urn }) => urn.endsWith(`::${name}`));
+  return environmentOf(deployment?.resources?.find(({ urn }) => urn.endsWith(`::${name}`)));
+}
+
+/** A hook's environment. Pulumi exports a secret value as an object whose `plaintext` holds the value's JSON. */
+export function environmentOf(hook: RecordedResource | undefined): Readonly<Record<string, string>> | undefined {
   const environment = hook?.inputs?.environment;
   if (environment === undefined) return undefined;
   const unwrap = (value: string | { plaintext: string }): string =>

@@ -7,6 +7,7 @@ import { containerOf, withoutUnreachableNodes } from "../docker/clusterContainer
 import type { Container } from "../docker/container.ts";
 import { describeContainerFailure } from "../docker/logErrors.ts";
 import { Shell } from "../docker/shell.ts";
+import { reconcileDrainMark } from "../features/drain/mark.ts";
 import { reconcileLogical } from "../features/logical/reconcile.ts";
 import { refuseEmptyPrimarySite } from "../features/sites/emptySite.ts";
 import { groupByRootCause } from "../health/diagnose.ts";
@@ -35,6 +36,7 @@ export async function reconcileCluster(
   recreateLost: boolean,
 ): Promise<Report> {
   await refuseEmptyPrimarySite(fullPlan);
+  await reconcileDrainMark(fullPlan);
   // Unreachable hosts are skipped; verification reports them.
   const plan = await withoutUnreachableNodes(fullPlan);
   await Promise.all(

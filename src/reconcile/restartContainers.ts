@@ -1,7 +1,13 @@
 import type Docker from "dockerode";
 import { describeMissingFolder } from "../cluster/nodes/dataFolder.ts";
 import { repairDataVolume } from "../cluster/nodes/repairDataVolume.ts";
-import { containerOf, engineOf, findPingError, findUnreachableHosts } from "../docker/clusterContainers.ts";
+import {
+  containerOf,
+  drainedError,
+  engineOf,
+  findPingError,
+  findUnreachableHosts,
+} from "../docker/clusterContainers.ts";
 import { hasStatusCode, ignoreUnreachableHost } from "../docker/container.ts";
 import { describeError } from "../docker/describeError.ts";
 import { engineAt } from "../docker/engine.ts";
@@ -9,7 +15,7 @@ import { JobContainer } from "../docker/job.ts";
 import { type PortBinding, refuseUnavailablePorts } from "../docker/ports.ts";
 import { examineNetwork } from "../health/checks/arbiter.ts";
 import { isMultiHost } from "../model/addresses.ts";
-import { type ClusterPlan, containerPlanOf } from "../model/clusterPlan.ts";
+import { type ClusterPlan, containerPlanOf, withClientHosts } from "../model/clusterPlan.ts";
 import type { HostSpec } from "../model/clusterSpec.ts";
 import { readArbiter } from "../observe/arbiter.ts";
 import { endMaintenance } from "../postgres/patroni.ts";
@@ -41,7 +47,8 @@ export async function restartContainers(
   say: (line: string) => void,
 ): Promise<boolean> {
   await stopOnOldAddresses(plan, say);
-  const results = await Promise.allSettled(plan.hosts.map((host) => restartOnHost(plan, host, recorded, say)));
+  const all = withClientHosts(plan);
+  const results = await Promise.allSettled(all.hosts.map((host) => restartOnHost(all, host, recorded, say)));
   const runningByHost = results.map((result) => {
     if (result.status === "rejected") throw result.reason;
     return result.value;
@@ -110,7 +117,7 @@ async function hasAddress(host: HostSpec, address: string, image: string, stack:
 }
 
 /** Returns the names of the host's running containers; undefined if Pulumi has to recreate any. */
-async function restartOnHost(
+export async function restartOnHost(
   plan: ClusterPlan,
   host: HostSpec,
   recorded: ReadonlySet<string>,
@@ -119,7 +126,9 @@ async function restartOnHost(
   const docker = engineOf(plan, host.name);
   const unreachable = host.name && (await findPingError(docker));
   if (unreachable) {
-    say(`Host ${host.name} is unreachable and is skipped: ${unreachable}`);
+    say(
+      `Host ${host.name} is ${unreachable === drainedError ? "drained and is skipped." : `unreachable and is skipped: ${unreachable}`}`,
+    );
     return [];
   }
   const unmounted = await repairDataVolumes(plan, host, say);

@@ -1,11 +1,12 @@
 import { pass, refuse, type TargetContext, type Verdict } from "../cluster/guard.ts";
 import { engineOf, findReachableEngines, findUnreachableHosts } from "../docker/clusterContainers.ts";
 import type { Changes, Declared } from "../model/change.ts";
-import { type ClusterPlan, type ContainerPlan, dockerCommandOnHost } from "../model/clusterPlan.ts";
+import { allContainers, type ClusterPlan, type ContainerPlan, dockerCommandOnHost } from "../model/clusterPlan.ts";
 import { withReplacedContainers } from "../plan/changes/codeChanges.ts";
 import { compareWithState, otherProjectAdvice } from "../pulumi/recover.ts";
-import { lostStateAdvice } from "../pulumi/stack.ts";
+import { adoptAdvice, lostStateAdvice } from "../pulumi/stack.ts";
 import type { RecordedResource, StackState } from "../pulumi/state.ts";
+import { shellQuote } from "../util/commandLine.ts";
 import { commandToAcceptLoss } from "./losses.ts";
 
 const compareReachableHosts = async (plan: ClusterPlan, state: StackState) =>
@@ -42,9 +43,12 @@ async function manualRecoverySteps(plan: ClusterPlan): Promise<readonly string[]
       ];
       return `  ${steps.join(" && ")}`;
     });
+  // Without a stack file and a state, `adopt` does not know the hosts.
+  const engine = plan.hosts.find(({ name }) => !unreachableHosts.has(name))?.docker;
   return [
+    adoptAdvice(plan.stack, engine && `DOCKER_HOST=${shellQuote(engine)} `),
     "If they belong to another project with the same stack and cluster names, rename this cluster.",
-    "Only if their state is lost for good, run the following. `pulumi up` then adopts the data, with new passwords and certificates:",
+    "Only if `adopt` is not possible, run the following. `pulumi up` then adopts the data, with new passwords and certificates:",
     ...(await Promise.all(commands)),
   ];
 }
@@ -54,7 +58,7 @@ const emptyState: StackState = { resources: [], pending: [] };
 /** Finds containers that another tool, such as Watchtower, has recreated in a cluster that the state knows. `up` replaces them. */
 export async function findForeignContainers(plan: ClusterPlan, state: StackState): Promise<readonly ContainerPlan[]> {
   const { unknownContainers, knowsSome } = await compareReachableHosts(plan, state);
-  return plan.containers.filter(({ container }) => knowsSome && unknownContainers.includes(container));
+  return allContainers(plan).filter(({ container }) => knowsSome && unknownContainers.includes(container));
 }
 
 /** Adds the impact of replacing foreign containers. */

@@ -1,6 +1,6 @@
 import { statSync } from "node:fs";
 import { clusterRecordCopyOf } from "../cluster/dataRecord.ts";
-import { containerOf } from "../docker/clusterContainers.ts";
+import { containerOf, findUnreachableHosts } from "../docker/clusterContainers.ts";
 import { type Container, ignoreUnreachableHost } from "../docker/container.ts";
 import { Shell } from "../docker/shell.ts";
 import type { Declared } from "../model/change.ts";
@@ -29,7 +29,9 @@ export async function writeClusterRecord({ plan, spec, found }: ClusterRecord): 
   const text = JSON.stringify({ ...specEnvironment(spec), FOUND: found, WRITTEN_AT: `${Date.now()}` });
   // `sync -f` includes Docker's own files of new containers and images, which Docker does not sync.
   const write = `cd ${paths.etcd} && printf %s "$1" > new && sync new && mv new ${file} && sync -f .`;
-  const writes = containersWithRole(plan, "arbiter").map(async ({ name }) => {
+  const skipped = await findUnreachableHosts(plan);
+  const writes = containersWithRole(plan, "arbiter").map(async ({ name, host }) => {
+    if (skipped.has(host)) return;
     const arbiter = containerOf(plan, name);
     const result = await Shell.in(arbiter).run(write, text).catch(ignoreUnreachableHost);
     if (result) arbiter.stdoutOrThrow(["printf"], result);

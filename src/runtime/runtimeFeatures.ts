@@ -3,9 +3,11 @@ import type { RuntimeFeature } from "../cluster/runtimeFeature.ts";
 import { allowList } from "../features/allowList/runtime.ts";
 import { backups } from "../features/backups/runtime.ts";
 import { slots } from "../features/cdc/runtime.ts";
+import { clientHosts } from "../features/clientHosts/runtime.ts";
 import { invalidIndexes } from "../features/databases/interruptedWork.ts";
 import { databases } from "../features/databases/runtime.ts";
 import { directPorts } from "../features/directPorts/runtime.ts";
+import { drain } from "../features/drain/runtime.ts";
 import { logical } from "../features/logical/runtime.ts";
 import { maxLag } from "../features/maxLag/runtime.ts";
 import { pooling } from "../features/pooler/runtime.ts";
@@ -16,9 +18,11 @@ import { upgrade } from "../features/upgrade/runtime.ts";
 
 /** The parts of the features that act on a running cluster, in the order in which `up` calls them. */
 export const runtimeFeatures: readonly RuntimeFeature[] = [
+  drain,
   dataChecks,
   backups,
   pooling,
+  clientHosts,
   allowList,
   directPorts,
   maxLag,

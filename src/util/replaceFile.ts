@@ -2,10 +2,10 @@ import { closeSync, fsyncSync, mkdirSync, openSync, renameSync, writeFileSync } 
 import { dirname } from "node:path";
 
 /** Replaces a file atomically and durably: a reader sees either the old text or the new one. Creates its folder. */
-export function replaceFile(file: string, text: string): void {
+export function replaceFile(file: string, text: string, mode = 0o666): void {
   const draft = `${file}.${process.pid}.tmp`;
   mkdirSync(dirname(file), { recursive: true });
-  writeFileSync(draft, text, { flush: true });
+  writeFileSync(draft, text, { flush: true, mode });
   renameSync(draft, file);
   syncFile(file);
 }

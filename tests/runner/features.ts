@@ -34,6 +34,17 @@ export const features: Readonly<Record<string, readonly string[]>> = {
   import: src("operations/import/**", "replication/**", "cli/import.ts"),
   install: [...src("toolchain/**", "cli/init.ts"), "package*.json", "examples/**", "README.md", "docs/tutorial.md"],
   logical: src("features/logical/**", "replication/**"),
+  maintenance: [
+    ...src(
+      "features/{clientHosts,drain,logging,backups}/**",
+      "operations/{drain,up}/**",
+      "operations/adopt.ts",
+      "pulumi/stateCopy.ts",
+      "image/arbiter/**",
+    ),
+    "components/{credentials,stateCopy}.ts",
+    "docs/how-to/{host-maintenance,migrate-away}.md",
+  ],
   monitoring: [
     "monitoring/**",
     ...src("features/{monitoring,notify}/**", "observe/alerts.ts", "image/{postgres,notify}/**"),

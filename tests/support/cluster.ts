@@ -39,7 +39,20 @@ export async function startCluster(mode: Mode, config: StackConfig = {}): Promis
 }
 
 /** Commands that never change Pulumi's state, which takes a second to read. */
-const leavesState = ["status", "verify", "preview", "psql", "url", "logs", "backup", "backups", "switchover", "import"];
+const leavesState = [
+  "status",
+  "verify",
+  "preview",
+  "psql",
+  "url",
+  "logs",
+  "backup",
+  "backups",
+  "switchover",
+  "import",
+  "drain",
+  "undrain",
+];
 
 export interface CommandResult {
   readonly exitCode: number;
@@ -55,6 +68,7 @@ export class TestCluster implements AsyncDisposable {
   /** A prefix for each command, such as `nsenter`, so that the command runs on another host. */
   before: readonly string[] = [];
   private config: StackConfig;
+  private readonly secrets: string[] = [];
   /** The process groups of the running commands. */
   private readonly running = new Set<number>();
   private applied: Promise<AppliedCluster> | undefined;
@@ -92,11 +106,21 @@ export class TestCluster implements AsyncDisposable {
   /** Edits the stack's file; undefined removes a key. `up` applies it. What `rotate` has written there stays. */
   configure(changes: StackConfig): void {
     const file = join(this.directory, stackConfigPath(this.name));
-    const rotation = existsSync(file) && parse(readFileSync(file, "utf8")).config?.[`${projectName}:rotation`];
-    this.config = { ...this.config, ...(rotation && { rotation }), ...changes };
+    const written = existsSync(file) ? parse(readFileSync(file, "utf8")) : {};
+    const kept = ["rotation", ...this.secrets].map((key) => [
+      key,
+      written.config?.[`${projectName}:${key}`] ?? this.config[key],
+    ]);
+    this.config = { ...this.config, ...Object.fromEntries(kept), ...changes };
     const entries = Object.entries(this.config).filter(([, value]) => value !== undefined);
     const config = Object.fromEntries(entries.map(([key, value]) => [`${projectName}:${key}`, value]));
-    writeFileSync(file, stringify({ config }));
+    writeFileSync(file, stringify({ ...(this.secrets.length > 0 && written), config }));
+  }
+
+  /** `configure` keeps this secret. */
+  async setSecret(key: string, value: string): Promise<void> {
+    await this.pulumi("config", "set", "--secret", key, value);
+    this.secrets.push(key);
   }
 
   /** What the stack's file declares. */

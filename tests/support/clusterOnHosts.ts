@@ -5,6 +5,7 @@ import { text } from "node:stream/consumers";
 import { imageOf } from "../../src/docker/buildImage.ts";
 import { distributeImage } from "../../src/docker/distributeImage.ts";
 import { engineAt } from "../../src/docker/engine.ts";
+import { paths } from "../../src/model/paths.ts";
 import type { Account, WitnessOptions } from "../../src/operations/drill/witness.ts";
 import { projectDir } from "../../src/util/project.ts";
 import { checkOut } from "./checkOut.ts";
@@ -35,7 +36,7 @@ export class ClusterOnHosts implements AsyncDisposable {
   static async start(
     count: number,
     nodes = count,
-    config: StackConfig = {},
+    config: StackConfig | ((hosts: Hosts, cluster: TestCluster) => Promise<void>) = {},
     sites: readonly string[] = [],
     revision?: string,
   ): Promise<ClusterOnHosts> {
@@ -52,12 +53,19 @@ export class ClusterOnHosts implements AsyncDisposable {
           site: sites[host - 1],
         })),
         nodes: all.slice(0, nodes).map((host) => ({ name: `pg-${host}`, host: `h${host}` })),
-        ...config,
+        ...(typeof config !== "function" && config),
       });
       if (revision) checkOut(cluster, revision);
-      else await distributeImage(engineAt(hosts.docker(1)), imageOf(cluster.spec), [], () => {});
+      else
+        await distributeImage(
+          engineAt(hosts.docker(1)),
+          imageOf(typeof config === "function" ? { stack: cluster.name } : cluster.spec),
+          [],
+          () => {},
+        );
       for (const host of all.slice(1)) hosts.copyImages(1, host);
       await Promise.all(all.slice(1).map((host) => hosts.boot(host)));
+      if (typeof config === "function") await config(hosts, cluster);
       cluster.before = hosts.fromOutside;
       await cluster.start();
       return new ClusterOnHosts(hosts, cluster, all.slice(0, nodes));
@@ -65,6 +73,25 @@ export class ClusterOnHosts implements AsyncDisposable {
       hosts[Symbol.dispose]();
       throw error;
     }
+  }
+
+  /** The last host is a client host, and each of the others has a node. There are four, unless `sites` lists them. */
+  static startWithClient(config: StackConfig, sites: readonly string[] = []): Promise<ClusterOnHosts> {
+    const count = sites.length || 4;
+    const declare = async (hosts: Hosts, cluster: TestCluster) => {
+      hosts.copyImages(1, count);
+      await hosts.boot(count);
+      const client = {
+        name: `h${count}`,
+        address: hosts.address(count),
+        docker: hosts.docker(count),
+        site: sites.at(-1),
+        role: "client",
+      };
+      cluster.configure(config);
+      cluster.configure({ hosts: [...cluster.spec.hosts, client] });
+    };
+    return ClusterOnHosts.start(count - 1, count - 1, declare, sites);
   }
 
   /** A cluster without `hosts`, whose commands run on the one simulated host. That becomes this process's Engine. */
@@ -136,6 +163,23 @@ export class ClusterOnHosts implements AsyncDisposable {
     const all = await this.cluster.connectionString();
     const through = all.replace(/@[^/]+\//, `@${this.hosts.address(host)}:${port}/`);
     return this.clients(this.hosts.from(host), { connectionString: through, ...how });
+  }
+
+  /** What `url` prints for the client host, with this machine's path of the CA file. */
+  async clientHostUrl(...options: readonly string[]): Promise<string> {
+    const { directory, name, spec } = this.cluster;
+    const { stdout } = await this.cluster.run("url", "--host", spec.clientHosts![0]!.name!, ...options);
+    return stdout.trim().replace(paths.clientCa, `${directory}/.postgres-cluster/${name}/ca.crt`);
+  }
+
+  async pooledClientsOnClientHost() {
+    const connectionString = await this.clientHostUrl("--pooled");
+    return this.clients(this.hosts.from(this.numbers.length + 1), {
+      connectionString,
+      pooled: true,
+      clients: 4,
+      rate: 50,
+    });
   }
 
   /** Starts clients on another machine, whose connection string lists all hosts. */

@@ -140,6 +140,17 @@ export class Hosts implements Disposable {
     unlessGone(() => run("ip", "-n", this.netns("switch"), "link", "del", `h${host}`));
   }
 
+  /** An orderly shutdown: SIGTERM makes the host's dockerd stop all its containers at once. */
+  async shutDown(host: number): Promise<void> {
+    const first = `/proc/${this.first.get(host)}`;
+    const pidFile = `${first}/root/run/docker.pid`;
+    run("nsenter", `--pid=${first}/ns/pid_for_children`, "kill", readFileSync(pidFile, "utf8"));
+    const onTimeout = () => new Error(`Docker on host ${host} has not stopped`);
+    await until(async () => !existsSync(pidFile) || undefined, { timeout: 90_000, onTimeout });
+    run("sync", "--file-system", this.mountPoint(host));
+    this.kill(host);
+  }
+
   /** The host must be powered off. */
   replaceDisk(host: number): void {
     rmSync(this.disk(host));

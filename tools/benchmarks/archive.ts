@@ -4,9 +4,9 @@ import { readBackups } from "../../src/features/backups/readBackups.ts";
 import { paths } from "../../src/model/paths.ts";
 import { until } from "../../src/util/until.ts";
 import { awaitArchived } from "../../tests/support/backups.ts";
+import { startBucket } from "../../tests/support/bucket.ts";
 import { startCluster, type TestCluster } from "../../tests/support/cluster.ts";
 import { type Benchmark, lastRelease, measureSeconds } from "./run.ts";
-import { startSlowBucket } from "./slowBucket.ts";
 
 const archivedFiles = 130_000;
 const hex = (number: number) => number.toString(16).toUpperCase().padStart(8, "0");
@@ -14,7 +14,7 @@ const walFile = (number: number) => `${hex(1)}${hex(number >> 8)}${hex(number & 
 
 /** One node with a tested backup in a bucket, followed by `files` nearly empty WAL files. Its WAL begins after `archivedFiles`. */
 async function startWithBucket(resources: AsyncDisposableStack, files: number) {
-  const { s3, objects } = await startSlowBucket(resources, 50);
+  const { s3, objects } = await startBucket(resources, { latencyMs: 50 });
   const cluster = resources.use(
     await startCluster("async", { nodes: [{ name: "pg-1" }], backups: { enabled: false } }),
   );

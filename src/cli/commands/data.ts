@@ -2,13 +2,21 @@ import { Option } from "commander";
 import { requireCluster } from "../requireStack.ts";
 import { type Cli, jsonOption, yesOption } from "./builder.ts";
 
+const repositoryOption = (byDefault: string) =>
+  new Option("--repository <name>", `with \`backups.second\`: the repository to use (default: ${byDefault})`).choices([
+    "first",
+    "second",
+  ]);
+
 /** Adds the commands that back up, restore and import data. */
 export function addDataCommands({ stackVerb, done, onCluster }: Cli): void {
   stackVerb("backup", "Take a backup now, and run a restore test on it.", "0 taken and tested; 1 failed.")
     .option("--full", "take a full backup (default: a differential one)")
     .option("--only-prove", "take no backup; only repeat the restore test of the newest one")
+    .addOption(repositoryOption("both"))
     .action(onCluster(async () => (await import("../backups.ts")).backup));
   stackVerb("backups", "List the backups and the recovery window.", "0; 1 if the last attempt failed.")
+    .addOption(repositoryOption("both"))
     .addOption(jsonOption)
     .action(onCluster(async () => (await import("../backups.ts")).backups));
   stackVerb(
@@ -36,6 +44,7 @@ export function addDataCommands({ stackVerb, done, onCluster }: Cli): void {
       Number,
     )
     .option("--backup <label>", "the backup to start from (default: the last one before the target)")
+    .addOption(repositoryOption("first"))
     .action(async ({ stack, ...options }) => {
       if (options.database !== undefined) {
         const { restoreDatabase } = await import("../../operations/restore/restoreDatabase.ts");

@@ -1,7 +1,7 @@
 import { type Command, Option } from "commander";
 import { isInstalled } from "../../util/commandLine.ts";
 import { requireStack } from "../requireStack.ts";
-import { type Cli, jsonOption, pulumiExitCodes, yesOption } from "./builder.ts";
+import { type Cli, jsonOption, positiveIntegerOption, pulumiExitCodes, yesOption } from "./builder.ts";
 
 const allowDataLossOption = new Option(
   "--allow-data-loss",
@@ -67,6 +67,26 @@ export function addMaintenanceCommands({ stackVerb, pulumiVerb, done, onCluster 
     .option("--allow-data-loss", "accept the loss of rows that only the failed nodes had")
     .option("--other-site-not-promoted", "resume writes on a primary site that waits for the other site")
     .action(onCluster(async () => (await import("../../operations/failover.ts")).failover));
+  stackVerb(
+    "drain",
+    "Take a host out of service for maintenance: moves the primary away, lets transactions end, and stops its containers.",
+    "0 the host may be switched off; 1 an error, or the cluster cannot spare the host.",
+  )
+    .requiredOption("--host <name>", "one of `hosts`")
+    .addOption(positiveIntegerOption("--timeout <seconds>", "how long to wait for open transactions").default(60))
+    .addOption(allowDataLossOption)
+    .action(onCluster(async () => (await import("../../operations/drain/drain.ts")).drain));
+  stackVerb("undrain", "Put a drained host back in service.", "0 the host has caught up; 1 an error.")
+    .requiredOption("--host <name>", "one of `hosts`")
+    .addOption(positiveIntegerOption("--timeout <seconds>", "how long to wait for the host to boot").default(600))
+    .action(onCluster(async () => (await import("../../operations/drain/undrain.ts")).undrain));
+  stackVerb(
+    "adopt",
+    "Take over a running cluster whose Pulumi state or passphrase is lost. Nothing restarts, and its passwords and its CA stay.",
+    "0 done; 1 an error, or refused.",
+  )
+    .addOption(yesOption)
+    .action(onCluster(async () => (await import("../../operations/adopt.ts")).adopt));
   stackVerb(
     "rotate",
     "Rotate passwords or certificates: increments `rotation` in the stack file, and runs `up`.",

@@ -49,6 +49,12 @@ export function addMonitoringCommands({ stackVerb, done, onCluster }: Cli): void
       ]),
     )
     .option("--read-only", "to any healthy standby")
+    .addOption(
+      new Option("--host <name>", "for an application on this host, such as a client host").conflicts([
+        "direct",
+        "public",
+      ]),
+    )
     .option("--container", "for a container in the cluster's Docker network")
     .addOption(databaseOption)
     .addOption(roleOption)

@@ -1,15 +1,13 @@
-import { type Address, hostAndPort, isMultiHost, type Service } from "../../model/addresses.ts";
+import { type Address, allHosts, hostAndPort, isMultiHost, type Service } from "../../model/addresses.ts";
 import type { ClusterSpec, NodeSpec } from "../../model/clusterSpec.ts";
 import { allowedNetworks } from "../../model/guarantees.ts";
 import { paths } from "../../model/paths.ts";
 import { asYaml } from "../../util/yaml.ts";
 
 /** Patroni's local configuration, the same on every node. The dynamic configuration cannot override it. */
-export function renderPatroni(
-  { database, backups, baseBackupMaxRate, hosts, nodes, allow, maxLag }: ClusterSpec,
-  arbiters: readonly Address[],
-  logins: readonly string[],
-): string {
+export function renderPatroni(spec: ClusterSpec, arbiters: readonly Address[], logins: readonly string[]): string {
+  const { database, backups, baseBackupMaxRate, hosts, nodes, allow, maxLag } = spec;
+  const clientPoolers = hasClientPoolers(spec) ? spec.clientHosts!.map(({ address }) => `${address}/32`) : [];
   const upgrading = nodes.some(({ postgres }) => postgres !== undefined) ? [upgradeRole, upgradeCopyRole] : [];
   // Without direct ports, clients reach a node only through a proxy or a pooler, never at its port for other hosts.
   const directClients = allow && nodes.some(({ directPort }) => directPort) ? allow : [];
@@ -37,7 +35,7 @@ export function renderPatroni(
     succession: { silence: 2 },
     ...(maxLag && { max_lag: maxLag }),
     // Nodes report their role only to the proxies of these hosts.
-    ...(isMultiHost({ hosts }) && { host_addresses: hosts.map(({ address }) => address) }),
+    ...(isMultiHost({ hosts }) && { host_addresses: allHosts(spec).map(({ address }) => address) }),
     bootstrap: {
       initdb: [
         "data-checksums",
@@ -71,13 +69,16 @@ export function renderPatroni(
         ...(backups && !backups.repository.s3 && !baseBackupMaxRate && { "from-backup": "yes" }),
       },
       remove_data_directory_on_rewind_failure: true,
-      parameters: fixedParameters,
-      pg_hba: accessRules(
-        database,
-        ["samenet", ...(isMultiHost({ hosts }) ? hosts.map(({ address }) => `${address}/32`) : [])],
-        [...logins.map((role) => ["postgres", role] as const), ...upgrading.map((role) => ["all", role] as const)],
-        allow ? ["samenet", ...allowedNetworks({ allow: directClients, hosts })] : ["all"],
-      ),
+      parameters: { ...fixedParameters, ...(hasClientPoolers(spec) && { ssl_ca_file: paths.loginCas }) },
+      pg_hba: [
+        ...clientPoolers.map((from) => `hostssl postgres ${authUser} ${from} cert map=client`),
+        ...accessRules(
+          database,
+          ["samenet", ...(isMultiHost({ hosts }) ? hosts.map(({ address }) => `${address}/32`) : [])],
+          [...logins.map((role) => ["postgres", role] as const), ...upgrading.map((role) => ["all", role] as const)],
+          allow ? ["samenet", ...allowedNetworks({ ...spec, allow: directClients })] : ["all"],
+        ),
+      ],
       pg_ident: [
         "node postgres replicator",
         "node node replicator",
@@ -85,10 +86,19 @@ export function renderPatroni(
         "node node subscriber",
         "node node backup",
         ...[...logins, ...upgrading].map((role) => `node node ${role}`),
+        ...(hasClientPoolers(spec) ? [`client ${clientPoolerName} ${authUser}`] : []),
       ],
     },
   });
 }
+
+/** PgBouncer's `auth_user`. This role may only look up password verifiers. */
+export const authUser = "postgres_cluster_pool";
+
+/** The common name in the certificate with which the poolers of client hosts log in: see ADR 0096. */
+export const clientPoolerName = "client-pooler";
+
+export const hasClientPoolers = ({ clientHosts, pooling }: ClusterSpec): boolean => Boolean(clientHosts && pooling);
 
 /** The role with which the nodes of an upgrade read the cluster that they replicate from. It exists only during the upgrade. */
 export const upgradeRole = "postgres_cluster_upgrade";

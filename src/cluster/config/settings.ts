@@ -24,6 +24,7 @@ export const commonSettings = ({
 
 /** The replication slot on every node that retains WAL until it is archived. */
 export const archiveSlot = "_archive";
+export const secondArchiveSlot = `${archiveSlot}_second`;
 
 /** In seconds. Patroni's lease cannot be shorter than 20 s; the sentinel is what makes a failover fast. */
 const timing = {

@@ -3,7 +3,7 @@ import { type Container, ignoreNotRunning } from "../../docker/container.ts";
 import { describeInodeShortage, isNearlyFull, readDiskSpace } from "../../docker/diskSpace.ts";
 import { describeContainerFailure } from "../../docker/logErrors.ts";
 import { Shell } from "../../docker/shell.ts";
-import { type ClusterPlan, containersWithRole } from "../../model/clusterPlan.ts";
+import { type ClusterPlan, containersWithRole, repositoryContainers } from "../../model/clusterPlan.ts";
 import { paths } from "../../model/paths.ts";
 import { readServerState } from "../../observe/server.ts";
 import { Connections } from "../../postgres/connections.ts";
@@ -163,7 +163,7 @@ Drop an unused slot (\`verify\` lists them), and run \`up\` again. Or remove ${n
  * any other scope it throws a UserError, because the user must decide.
  */
 async function reinitialiseIfEmpty(plan: ClusterPlan, patroni: Patroni): Promise<void> {
-  const { logical, backups } = plan;
+  const { logical } = plan;
   const { scope } = patroni;
   const first = patroni.container(scope.nodes[0]!);
   // The dynamic configuration exists in etcd only once the cluster has been initialised.
@@ -185,8 +185,8 @@ async function reinitialiseIfEmpty(plan: ClusterPlan, patroni: Patroni): Promise
     throw new UserError(explainLoss(plan, true));
   }
   say(`${scope.name}: the data is gone; reinitialising the subscriber`);
-  if (backups) {
-    const container = containerOf(plan, "backup");
+  for (const name of repositoryContainers(plan)) {
+    const container = containerOf(plan, name);
     // The backup container's state refers to the lost data.
     await container.handle.restart();
     await container.run(["backup", "renew", scope.stanza]);

@@ -1,5 +1,5 @@
 import pg from "pg";
-import { containerOf } from "../../docker/clusterContainers.ts";
+import { containerOf, findUnreachableHosts } from "../../docker/clusterContainers.ts";
 import { imageNameOf } from "../../docker/images.ts";
 import { restartsNode } from "../../model/change.ts";
 import { ignoreServerDown } from "../../postgres/readings.ts";
@@ -17,7 +17,7 @@ const query = `select distinct name from pg_file_settings where sourcefile like 
 export async function checkUnvalidatedSettings(context: EditContext & Edit): Promise<Verdict> {
   const { changes, connections, image } = context;
   const { plan } = context.applied;
-  const unreachable = await context.unreachableHosts;
+  const unreachable = await findUnreachableHosts(plan);
   const nodes = plan.nodes.filter(({ host }) => !unreachable.has(host));
   const perNode = nodes.map(async (node) => {
     const container = containerOf(plan, node.name);

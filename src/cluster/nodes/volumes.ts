@@ -178,10 +178,11 @@ const clientNodes = (plan: ClusterPlan): readonly NodePlan[] =>
 
 /** `hasVolume`: whether the backups volume exists, which matters if the backups are not in a folder or bucket. */
 export function explainLoss(plan: ClusterPlan, hasVolume: boolean): string {
-  const { stack, backups: { repository } = {} } = plan;
+  const { stack, backups: { repository, second } = {} } = plan;
   const isElsewhere = repository?.folder !== undefined || repository?.s3 !== undefined;
   const inVolume = repository && hasVolume ? "backups in a volume" : "no backups";
-  return describeDataLoss(stack, clientNodes(plan), isElsewhere ? "backups elsewhere" : inVolume);
+  const text = describeDataLoss(stack, clientNodes(plan), isElsewhere || second ? "backups elsewhere" : inVolume);
+  return second ? `${text}\nTo restore from the second repository, add --repository second.` : text;
 }
 
 /** The message for lost data: how to recover it, and how to start with an empty database instead. */

@@ -128,7 +128,7 @@ export const splitCertificates = (text: string): readonly string[] =>
   text.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
 
 /**
- * The URNs of the certificates to recreate although nothing was edited: those in the last third of their lifetime,
+ * The URNs of the certificates to recreate although nothing was edited: those that are due for renewal,
  * which not every version of the tls plugin detects, and those that are not valid yet because a clock was ahead when
  * they were created.
  */

@@ -3,7 +3,8 @@ import type { ClusterPlan, NodePlan, ScopePlan } from "../../model/clusterPlan.t
 import type { AddressResolver } from "../../model/feature.ts";
 import { internalHostName, paths } from "../../model/paths.ts";
 import { siteOf } from "../../model/sites.ts";
-import type { BackupsSpec } from "./feature.ts";
+import type { BackupsSpec } from "./keys.ts";
+import { type BackupService, namesOf } from "./services.ts";
 
 const tls = (prefix: string) => ({
   [`${prefix}-ca-file`]: paths.ca,
@@ -70,7 +71,13 @@ export function renderArchiving(
 }
 
 /** Renders the backup container's pgbackrest.conf, without secrets: the repository's location and its retention. */
-export function renderRepository({ repository: { s3 }, encrypted, days, processes }: BackupsSpec): string {
+export function renderRepository(service: BackupService): string {
+  const {
+    repository: { s3 },
+    encrypted,
+    days,
+    processes,
+  } = service;
   return asIni({
     global: {
       ...logging,
@@ -85,7 +92,7 @@ export function renderRepository({ repository: { s3 }, encrypted, days, processe
         // A restore reads each bundle in one process, with a request for each of its files.
         "repo1-bundle-size": "2MiB",
         "repo1-s3-uri-style": s3.endpoint.endsWith(".amazonaws.com") ? "host" : "path",
-        ...(s3.ca && { "repo1-storage-ca-file": `${paths.config}/backup/s3-ca.crt` }),
+        ...(s3.ca && { "repo1-storage-ca-file": `${paths.config}/${namesOf(service).config}/s3-ca.crt` }),
       }),
       ...(encrypted && { "repo1-cipher-type": "aes-256-cbc" }),
       "repo1-bundle": "y",
@@ -110,14 +117,19 @@ export function renderSecrets(passphrase: string | undefined, s3SecretKey: strin
   });
 }
 
+/** On the nodes, the second repository has its own locks, so that a stalled backup of one repository does not block the other. */
+export const secondLocksFile = "archive/second.conf";
+export const renderSecondLocks = (): string => asIni({ global: { ...logging, "lock-path": "/tmp/pgbackrest-second" } });
+
 /** Lists the nodes of each stanza. pgBackRest finds the primary among them, and copies from the first standby, so those of the other site come last. */
-export function renderServers(plan: ClusterPlan, at: AddressResolver): string {
-  const isRemote = (node: NodePlan) => siteOf(plan, node) !== siteOf(plan, plan.backups!);
+export function renderServers(plan: ClusterPlan, service: BackupService, at: AddressResolver): string {
+  const isRemote = (node: NodePlan) => siteOf(plan, node) !== siteOf(plan, service);
   const sorted = plan.nodes.toSorted((a, b) => Number(isRemote(a)) - Number(isRemote(b)) || (a.name < b.name ? -1 : 1));
   const server = (name: string, prefix: string) => ({
     ...address(prefix, at(name, "archive")),
     [`${prefix}-host-type`]: "tls",
     ...tls(`${prefix}-host`),
+    ...(service.kind === "second" && { [`${prefix}-host-config`]: `${paths.config}/${secondLocksFile}` }),
     ...dataPaths(prefix),
   });
   const sections = [...Map.groupBy(sorted, ({ scope }) => scope)].map(([scope, members]) => {
@@ -131,9 +143,9 @@ export function renderServers(plan: ClusterPlan, at: AddressResolver): string {
 export const renderSchedule = (
   { full, differential, restoreTest }: BackupsSpec,
   scopes: readonly ScopePlan[],
-  tester?: Address,
+  others: { readonly tester?: Address; readonly main?: Address },
 ): string =>
-  `${JSON.stringify({ full, differential, test: restoreTest?.schedule, tester, stanzas: scopes.map(({ stanza }) => stanza) }, null, 2)}\n`;
+  `${JSON.stringify({ full, differential, test: restoreTest?.schedule, ...others, stanzas: scopes.map(({ stanza }) => stanza) }, null, 2)}\n`;
 
 type Ini = Readonly<Record<string, Readonly<Record<string, string | number>>>>;
 

@@ -1,11 +1,16 @@
 import { containerOf } from "../../docker/clusterContainers.ts";
+import { ignoreUnreachableHost } from "../../docker/container.ts";
 import { Shell } from "../../docker/shell.ts";
-import { type ClusterPlan, containersWithRole } from "../../model/clusterPlan.ts";
+import type { ClusterPlan } from "../../model/clusterPlan.ts";
 import { UserError } from "../../util/userError.ts";
+import { type BackupService, backupContainerFor, withKind } from "./services.ts";
 
 /** The backup state of one scope, as `backups --json` prints it. Times are in milliseconds since the epoch, sizes in bytes. */
 export interface ScopeBackups {
   readonly scope: string;
+  /** Only for the second repository, with the seconds since it last had all completed WAL files. */
+  readonly repository?: "second";
+  readonly copy?: { readonly lag: number; readonly fault: string | null };
   /** What the backup container is doing now. */
   readonly doing?: string;
   /** Why the last attempt failed; cleared by the next success. `failures` counts the attempts that have failed in a row. */
@@ -78,9 +83,24 @@ export type BackupContainerError = Error & { readonly failedContainer?: string }
 
 const kinds = { full: "full", diff: "differential", incr: "incremental" } as const;
 
+/** The first repository's main service, or its standby while the main container is drained or not running. */
+export async function findActiveService(plan: ClusterPlan): Promise<BackupService> {
+  const standby = plan.containers.find(({ name }) => name === "backup-standby");
+  if (!standby) return plan.backups!;
+  const main = hasService(plan, {})
+    ? await containerOf(plan, "backup").inspect().catch(ignoreUnreachableHost)
+    : undefined;
+  return main?.State.Status === "running" ? plan.backups! : { ...plan.backups!, host: standby.host!, kind: "standby" };
+}
+
+/** False also in a plan without the service's drained host. */
+export const hasService = (plan: ClusterPlan, service: Pick<BackupService, "kind">): boolean =>
+  plan.containers.some(({ name }) => name === withKind("backup", service));
+
 /** Queries the backup containers, which need not reach the nodes. Throws ContainerNotRunning or a UserError, as a BackupContainerError. */
-export async function readBackups(plan: ClusterPlan): Promise<readonly ScopeBackups[]> {
+export async function readBackups(plan: ClusterPlan, chosen?: BackupService): Promise<readonly ScopeBackups[]> {
   if (!plan.backups) return [];
+  const service = chosen ?? (await findActiveService(plan));
   const list = async (name: string): Promise<Readonly<Record<string, StanzaInfo>>> => {
     const container = containerOf(plan, name);
     const { exitCode, stdout, stderr } = await Shell.in(container).run(`timeout ${listTimeoutSeconds} backup list`);
@@ -89,7 +109,8 @@ export async function readBackups(plan: ClusterPlan): Promise<readonly ScopeBack
     if (exitCode !== 0) throw new UserError(`${container.name}: ${stderr.trim()}`);
     return JSON.parse(stdout);
   };
-  const lists = containersWithRole(plan, "backup").map(({ name }) =>
+  const names = new Set(plan.scopes.map(({ name }) => backupContainerFor(plan, name, service)));
+  const lists = [...names].map((name) =>
     list(name).catch((error) => Promise.reject(Object.assign(error, { failedContainer: name }))),
   );
   const byStanza: Readonly<Record<string, StanzaInfo>> = Object.assign({}, ...(await Promise.all(lists)));
@@ -106,6 +127,8 @@ export async function readBackups(plan: ClusterPlan): Promise<readonly ScopeBack
     );
     return {
       scope: name,
+      ...(service.kind === "second" && { repository: service.kind }),
+      ...(listed.copy && { copy: listed.copy }),
       ...(doing && { doing }),
       ...(fault && { fault }),
       ...(code && { code }),
@@ -122,7 +145,7 @@ export async function readBackups(plan: ClusterPlan): Promise<readonly ScopeBack
 }
 
 /** One stanza in the output of `backup list`: the backup program's own state, and the data of `pgbackrest info`. */
-interface StanzaInfo {
+interface StanzaInfo extends Pick<ScopeBackups, "copy"> {
   readonly doing?: string | null;
   readonly fault?: string | null;
   readonly code?: FaultCode | null;

@@ -31,7 +31,7 @@ export function readRestoreTest(given: Section<typeof restoreTestKeys>, hosts: r
   const values = given.values();
   if (values.host === undefined) return values;
   if (!hosts.some(({ name }) => name === values.host))
-    given.refuse("host", "is not among `hosts`", describeAllowedHosts(hosts));
+    given.refuse("host", "is not among the database `hosts`", describeAllowedHosts(hosts));
   else if (given.get("folder") === undefined)
     given.refuse("host", "is set without `folder`", "both keys, or only `folder`");
   return values;
@@ -43,11 +43,18 @@ export function testerOf({ backups }: Pick<ClusterSpec, "backups">, backupContai
   return host === backups?.host ? undefined : backupContainer.replace("backup", "restore-test");
 }
 
+export const scratchMount = (folder: string) => ({
+  key: "backups.restoreTest.folder",
+  host: folder,
+  path: `${paths.backups}/scratch`,
+  parts: [],
+});
+
 /** Adds the folder or the container for its restore tests to the backup container number `index`. */
 export function withRestoreTests(spec: ClusterSpec, backup: ContainerPlan, index: number): ContainerPlan[] {
   const { folder, host } = spec.backups!.restoreTest ?? {};
   if (folder === undefined) return [backup];
-  const scratch = { key: "backups.restoreTest.folder", host: folder, path: `${paths.backups}/scratch`, parts: [] };
+  const scratch = scratchMount(folder);
   const name = testerOf(spec, backup.name);
   if (name === undefined) return [{ ...backup, scratch }];
   const tester = planContainer(spec, "restore-test", {

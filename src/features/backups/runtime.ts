@@ -3,36 +3,95 @@ import type { PrimaryContext, Repair, RuntimeFeature } from "../../cluster/runti
 import { readUpgradeState } from "../../cluster/upgradeState.ts";
 import { containerOf } from "../../docker/clusterContainers.ts";
 import { findHost } from "../../model/addresses.ts";
-import { type ClusterPlan, containerPlanOf, dockerCommand, type ScopePlan } from "../../model/clusterPlan.ts";
-import { stackConfigPath } from "../../model/clusterSpec.ts";
+import { type ClusterPlan, containerPlanOf, type ScopePlan } from "../../model/clusterPlan.ts";
 import { type Finding, fail, needing, pass, unknown } from "../../model/finding.ts";
 import { internalHostName } from "../../model/paths.ts";
 import { limits } from "../../observe/alerts.ts";
-import { type Evidence, type NoAnswer, noAnswer, type Primary, primaryOf } from "../../observe/evidence.ts";
+import {
+  type Evidence,
+  type NoAnswer,
+  noAnswer,
+  type Primary,
+  primaryOf,
+  type Reading,
+} from "../../observe/evidence.ts";
 import { recloneCommand } from "../../postgres/patroni.ts";
 import { commandLine, logsCommand } from "../../util/commandLine.ts";
 import { formatAgo, formatBytes, formatMinute, pluralize, walSegmentBytes } from "../../util/units.ts";
-import { backupContainerFor } from "./feature.ts";
 import {
   type Backup,
   type BackupContainerError,
-  type FaultCode,
+  findActiveService,
+  hasService,
   readBackups,
   type ScopeBackups,
 } from "./readBackups.ts";
+import { commandOptions, remedyFor } from "./remedies.ts";
+import { type BackupService, backupContainerFor, repositoriesOf, secondService, withKind } from "./services.ts";
 
 declare module "../../observe/evidence.ts" {
   interface Evidence {
     readonly backups: readonly ScopeBackups[] | (NoAnswer & Pick<BackupContainerError, "failedContainer">);
+    /** The service from which `backups` was read; by default the main one. */
+    readonly backupService?: BackupService;
+    readonly secondBackups?: Evidence["backups"];
+    /** The last attempts of a standby container that is not active. */
+    readonly backupStandby?: Reading<readonly Partial<Pick<ScopeBackups, "fault" | "failures">>[]>;
   }
 }
 
 export const backups: RuntimeFeature = {
   reconcile: prepareUpgradeStanza,
   // Read after the servers, so that a WAL file which a server reports as archived is either in the repository or missing, never in transit.
-  observe: async (plan, servers) => ({ backups: await servers.then(() => readBackups(plan).catch(unreadable)) }),
-  examine: examineBackups,
+  observe: (plan, servers) => servers.then(() => observeBackups(plan)),
+  examine: (evidence) => [...examineBackups(evidence), ...examineStandby(evidence), ...examineSecond(evidence)],
 };
+
+async function observeBackups(plan: ClusterPlan): Promise<Partial<Evidence>> {
+  if (!plan.backups) return {};
+  const read = async (service?: BackupService) =>
+    service && hasService(plan, service) ? readBackups(plan, service).catch(unreadable) : [];
+  const backupService = await findActiveService(plan);
+  const hasIdleStandby = !backupService.kind && hasService(plan, { kind: "standby" });
+  const [backups, secondBackups, backupStandby] = await Promise.all([
+    read(backupService),
+    read(secondService(plan)),
+    hasIdleStandby ? containerOf(plan, "backup-standby").run(["backup", "faults"]).then(JSON.parse, noAnswer) : [],
+  ]);
+  return { backupService, backups, secondBackups, backupStandby };
+}
+
+function examineStandby({ plan, backupStandby = [] }: Evidence): Finding[] {
+  // The container check reports one that is not running.
+  const failing =
+    "noAnswer" in backupStandby
+      ? undefined
+      : backupStandby.find(({ failures = 0 }) => failures > limits.backupFailures);
+  if (!failing) return [];
+  const remedy = `its host must reach the bucket too. For details: ${logsCommand(plan.stack, "backup-standby")}`;
+  return [needing(fail("backup", `could not take over: ${failing.fault}`, remedy, "backup-standby"), "repository")];
+}
+
+function examineSecond(evidence: Evidence): Finding[] {
+  const { plan, secondBackups: states = [] } = evidence;
+  const service = secondService(plan);
+  if (!service) return [];
+  const log = logsCommand(plan.stack, "backup-second");
+  const examineScope = (state: ScopeBackups, index: number): Finding => {
+    const label = plan.scopes.length > 1 ? state.scope : undefined;
+    const latest = examineLatest(state, evidence, plan.scopes[index]!, service, label);
+    const { lag = 0, fault } = state.copy ?? {};
+    if (!latest.ok || lag <= limits.archive) return latest;
+    const detail = `its WAL archive is ${Math.round(lag / 60)} min behind${fault ? `: ${fault}` : ""}`;
+    return needing(fail("second-backup", detail, log, label), "writes");
+  };
+  const findings = "noAnswer" in states ? [unknown("backup", states.noAnswer, log)] : states.map(examineScope);
+  if (!hasService(plan, service)) findings.push(describeDrained(service));
+  return findings.map((each) => ({ ...each, check: "second-backup" }));
+}
+
+const describeDrained = ({ host }: BackupService): Finding =>
+  pass("backup", `no backups are taken and no WAL is archived while host ${host} is drained; the nodes keep that WAL`);
 
 function unreadable(error: BackupContainerError): Evidence["backups"] {
   const { failedContainer } = error;
@@ -46,8 +105,10 @@ const startUpMs = 60_000;
 export function examineBackups(evidence: Evidence): Finding[] {
   const { plan, backups } = evidence;
   if (!plan.backups) return [];
+  const service: BackupService = evidence.backupService ?? plan.backups;
+  if (!hasService(plan, service)) return [describeDrained(service)];
   // A backup container that is not running is reported by the container check.
-  const isUnresponsive = "noAnswer" in backups && evidence.containers.backup?.state === "running";
+  const isUnresponsive = "noAnswer" in backups && evidence.containers[withKind("backup", service)]?.state === "running";
   const unresponsive = isUnresponsive
     ? [unknown("backup", backups.noAnswer, logsCommand(plan.stack, backups.failedContainer ?? "backup"))]
     : [];
@@ -56,7 +117,7 @@ export function examineBackups(evidence: Evidence): Finding[] {
     const state = "noAnswer" in backups ? undefined : backups.find((each) => each.scope === scope.name)!;
     const label = plan.scopes.length > 1 ? scope.name : undefined;
     return [
-      state && examineLatest(state, evidence, scope, label),
+      state && examineLatest(state, evidence, scope, service, label),
       ...examineDamagedPages(state?.backups.at(-1), plan, scope, primary?.name),
       primary && (examineArchiveBacklog(primary, plan) ?? (state && examineWalArchive(state, primary, plan.stack))),
     ].filter((each) => each !== undefined);
@@ -68,11 +129,15 @@ function examineLatest(
   { doing, fault, code, failures, backups, restorableSince, damage, isScanning }: ScopeBackups,
   { plan, at, isForUp, containers }: Evidence,
   scope: ScopePlan,
+  service: BackupService,
   label?: string,
 ): Finding {
-  const { stack, backups: { repository } = {} } = plan;
+  const { stack } = plan;
+  const { repository, host } = service;
+  const container = withKind("backup", service);
+  const takeBackup = `${commandLine("backup")} ${commandOptions(stack, service)}`;
   if (fault && failures > limits.backupFailures) {
-    const finding = fail("backup", fault, remedyFor(code, plan, scope), label);
+    const finding = fail("backup", fault, remedyFor(code, plan, scope, service), label);
     if (code === "test host") return needing(finding, "container restore-test");
     // A fault with a code is the repository's own.
     return code ? finding : needing(finding, "writes");
@@ -83,18 +148,13 @@ function examineLatest(
     !doing &&
     !fault &&
     !isForUp &&
-    at - Date.parse(containers.backup?.since ?? "") > startUpMs
+    at - Date.parse(containers[container]?.since ?? "") > startUpMs
   )
-    return fail(
-      "backup",
-      "there is no backup, and none is running",
-      `${commandLine("backup")} --stack ${stack}`,
-      label,
-    );
+    return fail("backup", "there is no backup, and none is running", takeBackup, label);
   if (newest === undefined) return pass("backup", `the first backup is under way${doing ? `: ${doing}` : ""}`, label);
   if (isScanning) {
     const detail = "the backup container has not finished checking the WAL archive for gaps";
-    const remedy = `wait a minute. If this lasts longer: ${logsCommand(stack, "backup")}`;
+    const remedy = `wait a minute. If this lasts longer: ${logsCommand(stack, container)}`;
     return isForUp ? pass("backup", detail, label) : unknown("backup", detail, remedy, label);
   }
   const damageList = damage.slice(0, 3).join(", ");
@@ -103,7 +163,7 @@ function examineLatest(
     // The next backup starts automatically, as when backups are turned on again, and may take longer than `up` waits.
     if (!fault && doing && (isForUp || doing.includes("backup")))
       return pass("backup", `${damageList}; the next backup is under way: ${doing}`, label);
-    const remedy = `\`${commandLine("backup")} --stack ${stack} --full\`: point-in-time recovery works again from that backup on`;
+    const remedy = `\`${takeBackup} --full\`: point-in-time recovery works again from that backup on`;
     return fail("backup", detail, remedy, label);
   }
   const ageOf = (time: number) => formatAgo(at, new Date(time).toISOString());
@@ -111,9 +171,8 @@ function examineLatest(
   const lastTest = lastTested ? `, the last tested backup was taken ${ageOf(lastTested.endedAt)}` : "";
   const restoreTest = newest.proof ? `restore test passed ${ageOf(newest.proof.at)}` : `no restore test yet${lastTest}`;
   const damaged = damage.length > 0 ? `; older backups are damaged: ${damageList}` : "";
-  const { host } = containerPlanOf(plan, "backup");
   const lossWarning =
-    repository?.folder || repository?.s3 ? "" : `; does not survive the loss of ${host ? `host ${host}` : "this host"}`;
+    repository.folder || repository.s3 ? "" : `; does not survive the loss of ${host ? `host ${host}` : "this host"}`;
   return pass(
     "backup",
     `${formatBytes(newest.bytes)}, ${ageOf(newest.endedAt)}, ${restoreTest}${damaged}${lossWarning}`,
@@ -146,45 +205,6 @@ function examineDamagedPages(
         node,
       );
     });
-}
-
-function remedyFor(code: FaultCode | undefined, plan: ClusterPlan, { stanza, nodes }: ScopePlan): string {
-  const { stack } = plan;
-  const takeBackup = `${commandLine("backup")} --stack ${stack}`;
-  const forget = `${dockerCommand(plan, "exec", "backup")} backup forget ${stanza}`;
-  const own = `${dockerCommand(plan, "exec", "backup")} backup own ${stanza}`;
-  switch (code) {
-    case "other database":
-      return `to restore the previous database: \`${commandLine("restore")} --stack ${stack} --in-place\`. To delete its backups instead: ${forget}`;
-    case "other cluster":
-      return `to test a restore: \`${commandLine("restore")} --stack ${stack} --as NEW\`. If the other cluster is gone, this one takes over the repository after ten minutes, or at once: ${own}`;
-    case "other folder":
-      return `mount the repository's disk or share, then: \`${dockerCommand(plan, "restart", "backup")}\`. To start a new repository in this folder, let the containers write to it, then: ${own}`;
-    case "other past": {
-      const command =
-        nodes.length > 1 ? `${commandLine("switchover")} --stack ${stack}` : dockerCommand(plan, "restart", nodes[0]!);
-      return `\`${command}\`: the cluster then switches to a timeline that the repository does not have yet, and a backup starts automatically`;
-    }
-    case "live database":
-      return `repair this on the primary; the backups can be restored, but have the same fault. Then: ${takeBackup} --full`;
-    case "full":
-      return `free disk space in the repository; or lower \`backups.days\` in ${stackConfigPath(stack)}, or choose another \`backups.folder\`, and run \`${commandLine("up")} --stack ${stack}\`. Then: ${takeBackup}`;
-    case "no room":
-      return `backups are taken, but cannot be tested. Set \`backups.restoreTest.folder\` in ${stackConfigPath(stack)} to a folder on a larger disk, and run \`${commandLine("up")} --stack ${stack}\`; or free disk space, then: ${takeBackup} --only-prove`;
-    case "test host":
-      return `backups are taken, but cannot be tested. Start the host in \`backups.restoreTest.host\`, or choose another, and run \`${commandLine("up")} --stack ${stack}\`. Then: ${takeBackup} --only-prove`;
-    case "key":
-      // S3 answers both clock skew and a wrong key with status 403.
-      return `if the bucket rejects the request's time: correct the Docker host's clock, or find out why requests take minutes. Otherwise set \`backups.s3.accessKey\` and the secret \`s3SecretKey\` to a key that may read, write, list and delete there`;
-    case "bucket":
-      return `fix the bucket, or \`backups.s3\` in ${stackConfigPath(stack)}. The backup is retried every five minutes; to retry now: ${takeBackup}`;
-    case "passphrase":
-      return "set the previous `backupPassphrase` again, or choose another folder or path in `backups`";
-    case "no index":
-      return `restore the missing files, if you have a copy. Otherwise delete the remaining backups, and a new one starts automatically: ${forget}`;
-    default:
-      return `the backup is retried every five minutes, and a long restore test less often. If the repository is damaged: \`${takeBackup} --full\`. If its folder was moved or remounted: \`${dockerCommand(plan, "restart", "backup")}\`. For details: ${logsCommand(plan.stack, "backup")}`;
-  }
 }
 
 /** Checks the backlog of WAL archiving. Needs only the primary, so it also works when the repository is down. */
@@ -225,6 +245,10 @@ const walFileNumber = (file: string) =>
 async function prepareUpgradeStanza({ plan, scope, withClient }: PrimaryContext, repair: Repair): Promise<void> {
   if (!plan.backups || !scope.follows || (await withClient(readUpgradeState)).entrance) return;
   await repair("prepare the backup stanza for the new nodes", () =>
-    containerOf(plan, backupContainerFor(plan, scope.name)).run(["backup", "renew", scope.stanza]),
+    Promise.all(
+      repositoriesOf(plan).map((service) =>
+        containerOf(plan, backupContainerFor(plan, scope.name, service)).run(["backup", "renew", scope.stanza]),
+      ),
+    ),
   );
 }

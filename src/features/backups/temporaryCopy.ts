@@ -2,9 +2,9 @@ import { containerOf } from "../../docker/clusterContainers.ts";
 import { JobContainer } from "../../docker/job.ts";
 import { type ClusterPlan, containerPlanOf, type ScopePlan } from "../../model/clusterPlan.ts";
 import { paths } from "../../model/paths.ts";
-import { backupContainerFor } from "./feature.ts";
-import { readBackups } from "./readBackups.ts";
+import { findActiveService, readBackups } from "./readBackups.ts";
 import { runRestore } from "./runRestore.ts";
+import { type BackupService, backupContainerFor, namesOf } from "./services.ts";
 
 type Report = (detail: string) => void;
 
@@ -34,9 +34,11 @@ export async function restoreTemporaryCopy(
   scope: ScopePlan,
   report: Report,
   recovery: readonly string[] = [],
+  second?: BackupService,
 ): Promise<JobContainer> {
+  const service = second ?? (await findActiveService(plan));
   if (recovery.length === 0) await ensureRestoreTest(plan, scope, 0, report);
-  const { name, keeps, folder } = containerPlanOf(plan, backupContainerFor(plan, scope.name));
+  const { name, keeps, folder } = containerPlanOf(plan, backupContainerFor(plan, scope.name, service));
   const backupContainer = containerOf(plan, name);
   await backupContainer.run(["backup", "flush", scope.stanza]);
   const job = await JobContainer.start(
@@ -44,14 +46,14 @@ export async function restoreTemporaryCopy(
       stack: plan.stack,
       purpose: "copy",
       image: (await backupContainer.inspect())!.Image,
-      network: plan.backups!.repository.s3 ? "bridge" : "none",
+      network: service.repository.s3 ? "bridge" : "none",
       scratch: paths.dataVolume,
       volumes: folder ? { [folder.path]: `${folder.host}:ro` } : { [keeps!.path]: `${keeps!.volume}:ro` },
     },
     backupContainer.engine,
   );
   const { container } = job;
-  const config = `${paths.config}/backup`;
+  const config = `${paths.config}/${namesOf(service).config}`;
   try {
     const files = await backupContainer.run(["sh", "-c", `tar -C ${config} --exclude=servers.conf -c . | base64`]);
     await container.run(

@@ -4,7 +4,7 @@ import { containerOf } from "../../docker/clusterContainers.ts";
 import type { Container } from "../../docker/container.ts";
 import { JobContainer } from "../../docker/job.ts";
 import { serviceAddress } from "../../model/addresses.ts";
-import { containerPlanOf } from "../../model/clusterPlan.ts";
+import { containerPlanOf, repositoryContainers } from "../../model/clusterPlan.ts";
 import { internalRoles } from "../../model/keys/schemas.ts";
 import { paths } from "../../model/paths.ts";
 import { Patroni } from "../../postgres/patroni.ts";
@@ -93,14 +93,17 @@ async function stageBaseBackup({ plan, node, local, publisher }: Subscriber, job
 }
 
 /** Deletes the backups of the still empty subscriber. No new backup starts until the result is disposed of. */
-async function deleteBackups({ plan, node }: Subscriber): Promise<Disposable | undefined> {
-  if (!plan.backups) return undefined;
-  const container = containerOf(plan, "backup");
+async function deleteBackups({ plan, node }: Subscriber): Promise<Disposable> {
   const { stanza } = plan.scopes.find(({ name }) => name === node)!;
-  const { input, output, errors } = await container.open(["backup", "forget", stanza]);
-  await once(output, "readable");
-  if (output.read() === null) throw new UserError(`${container.name}: ${(await text(errors)).trim()}`);
-  return { [Symbol.dispose]: () => input.destroy() };
+  using locks = new DisposableStack();
+  for (const name of repositoryContainers(plan)) {
+    const container = containerOf(plan, name);
+    const { input, output, errors } = await container.open(["backup", "forget", stanza]);
+    locks.defer(() => input.destroy());
+    await once(output, "readable");
+    if (output.read() === null) throw new UserError(`${container.name}: ${(await text(errors)).trim()}`);
+  }
+  return locks.move();
 }
 
 /** Swaps the directories atomically while the server is down. After an interruption, the node has either the old data or the new. */

@@ -1,4 +1,5 @@
-import { isMultiHost } from "../../model/addresses.ts";
+import { authUser } from "../../cluster/config/patroni.ts";
+import { allHosts, isMultiHost, publishAddressesOf } from "../../model/addresses.ts";
 import { type Change, change, difference, markAccessLoss } from "../../model/change.ts";
 import type { ClusterSpec } from "../../model/clusterSpec.ts";
 import { clientBindAddress, planOnEachHost } from "../../model/containers.ts";
@@ -7,7 +8,7 @@ import type { Keys } from "../../model/keys/key.ts";
 import { booleanSchema, choice, port, textList, wholeNumber } from "../../model/keys/schemas.ts";
 import type { Section, Values } from "../../model/keys/section.ts";
 import { internalHostName, proxyHostName } from "../../model/paths.ts";
-import { authUser, describeShortage, poolerRoles, poolPort, renderPgbouncer, renderPoolProxy } from "./pgbouncer.ts";
+import { describeShortage, poolerRoles, poolPort, renderPgbouncer, renderPoolProxy } from "./pgbouncer.ts";
 import { poolersOf } from "./poolers.ts";
 
 const keys = {
@@ -67,14 +68,21 @@ export const pooling: Feature = {
   },
   containers: (spec) =>
     poolersOf(spec).flatMap(({ name: role, key, port }) =>
-      planOnEachHost(spec, role, (name, host) => ({
-        command: role === "pool" ? ["pool"] : ["pool", role],
-        aliases: [...new Set([internalHostName(name), internalHostName(role), proxyHostName(`${spec.stack}-${role}`)])],
-        ports: [{ key, internal: poolPort, external: port, address: clientBindAddress(spec, host) }],
-        reload: { HUP: ["tls/", `${role}/pgbouncer.ini`, "allow.list"], USR2: [`${role}/haproxy.cfg`] },
-        staysConnected: true,
-        metrics: { port: 8012 },
-      })),
+      planOnEachHost(
+        spec,
+        role,
+        (name, host) => ({
+          command: role === "pool" ? ["pool"] : ["pool", role],
+          aliases: [
+            ...new Set([internalHostName(name), internalHostName(role), proxyHostName(`${spec.stack}-${role}`)]),
+          ],
+          ports: [{ key, internal: poolPort, external: port, address: clientBindAddress(spec, host) }],
+          reload: { HUP: ["tls/", `${role}/pgbouncer.ini`, "allow.list"], USR2: [`${role}/haproxy.cfg`] },
+          staysConnected: true,
+          metrics: { port: 8012 },
+        }),
+        allHosts(spec),
+      ),
     ),
   endpoints: (spec) =>
     poolersOf(spec).map(({ name, output, port }) => ({
@@ -101,7 +109,7 @@ export const pooling: Feature = {
       return markAccessLoss(
         change("pool", port, [], "the pooler is removed: its clients must switch to the unpooled connection string"),
       );
-    const address = difference("publishAddress", before.publishAddress, after.publishAddress);
+    const address = difference("publishAddress", ...publishAddressesOf(before, after));
     return [
       ...markAccessLoss(change("pool", [...port, ...(old.readOnlyPort ? readOnlyPort : []), ...address])),
       ...change("inPlace", old.readOnlyPort ? [] : readOnlyPort),

@@ -1,6 +1,7 @@
 import { keepalive, type ProxyOptions, renderHaproxy } from "../../cluster/config/haproxy.ts";
+import { authUser } from "../../cluster/config/patroni.ts";
 import { defaultParameters } from "../../cluster/config/settings.ts";
-import { isMultiHost } from "../../model/addresses.ts";
+import { allHosts, isMultiHost } from "../../model/addresses.ts";
 import { type Listener, loginsOf } from "../../model/clusterPlan.ts";
 import type { ClusterSpec } from "../../model/clusterSpec.ts";
 import { parseNumber } from "../../model/keys/parameters.ts";
@@ -9,9 +10,6 @@ import { findParameter } from "../../model/postgres/versions.ts";
 
 /** PgBouncer's port inside the cluster's network. */
 export const poolPort = 6432;
-
-/** PgBouncer's `auth_user`. This role may only look up password verifiers. */
-export const authUser = "postgres_cluster_pool";
 
 /** How long a client waits for a server connection. */
 const waitTimeoutSeconds = 120;
@@ -22,7 +20,7 @@ const authQuery = "SELECT name, secret FROM postgres_cluster.secret_of($1)";
 /** Lists every role, also one without a limit, because PgBouncer keeps the old settings of a role that a reload no longer lists. */
 function renderUsers(spec: PoolerInputs): string {
   const lines = poolerRoles(spec).map((name) => {
-    const limit = roleConnectionLimit(spec.roles.find((role) => role.name === name)?.connectionLimit, spec.hosts);
+    const limit = roleConnectionLimit(spec.roles.find((role) => role.name === name)?.connectionLimit, allHosts(spec));
     return `${name} = max_user_connections=${limit}${spec.pooling!.sessionRoles?.includes(name) ? " pool_mode=session" : ""}\n`;
   });
   return `[users]\n${authUser} = pool_size=${authConnections}\n${lines.join("")}`;
@@ -116,7 +114,7 @@ export const renderPoolProxy = (
   return renderHaproxy(listeners, at, poolerFrontend(poolerConnectionLimit(spec))) + newWorkerBackend;
 };
 
-type LimitInputs = Pick<ClusterSpec, "parameters" | "hosts" | "postgres">;
+type LimitInputs = Pick<ClusterSpec, "parameters" | "hosts" | "clientHosts" | "postgres">;
 
 /** Connections per pooler for `auth_query`: one handles hundreds of logins a second, and the other may be reconnecting. */
 const authConnections = 2;
@@ -125,13 +123,13 @@ const authConnections = 2;
  * Returns how many connections to the primary each host's pooler may use for clients, across all databases and roles. The pooler's HAProxy
  * enforces the limit. A quarter of the server's connections, at least seven, is left for direct clients, backups and the cluster.
  */
-export function poolerConnectionLimit({ parameters, hosts, ...version }: LimitInputs): number {
+export function poolerConnectionLimit({ parameters, ...spec }: LimitInputs): number {
   const setting = (name: string) =>
-    parseNumber(parameters[name] ?? defaultParameters[name] ?? findParameter(version, name)!.boot)!;
+    parseNumber(parameters[name] ?? defaultParameters[name] ?? findParameter(spec, name)!.boot)!;
   const available =
     setting("max_connections") - setting("superuser_reserved_connections") - setting("reserved_connections");
   const shared = available - Math.max(7, Math.ceil(available / 4));
-  return Math.max(1, Math.floor(shared / hosts.length) - authConnections);
+  return Math.max(1, Math.floor(shared / allHosts(spec).length) - authConnections);
 }
 
 /**

@@ -1,10 +1,10 @@
 import type { Client } from "pg";
+import { authUser } from "../../cluster/config/patroni.ts";
 import { type EndpointState, probeEndpoints } from "../../cluster/proxy/endpointProbe.ts";
 import { grantConnect, repairRoles, runInTransaction } from "../../cluster/roles.ts";
 import type { Repair, RuntimeFeature } from "../../cluster/runtimeFeature.ts";
 import { isClientScope } from "../../model/clusterPlan.ts";
 import { examineFailedDeallocate, findFailedDeallocate } from "./deallocatedStatements.ts";
-import { authUser } from "./pgbouncer.ts";
 import { type Pooler, poolersOf } from "./poolers.ts";
 import { examinePooler, poolerProbe } from "./probe.ts";
 

@@ -138,7 +138,10 @@ function examineStandbySite(evidence: Evidence, primary: SiteReport): Finding {
 function examineDependencies({ plan, sites }: Evidence, site: string): Finding[] {
   const { backups } = plan;
   const findings: Finding[] = [];
-  if (backups && !backups.repository.s3 && siteOf(plan, backups) === site) {
+  if (
+    backups &&
+    [backups, backups.second ?? backups].every((each) => !each.repository.s3 && siteOf(plan, each) === site)
+  ) {
     const remedy = "use `backups.s3`, or set `backups.host` to a host of the other site";
     findings.push(note("site", `the only backups are on the primary site, ${site}`, remedy));
   }

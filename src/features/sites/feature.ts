@@ -1,4 +1,4 @@
-import { findHost, hostAndPort } from "../../model/addresses.ts";
+import { allHosts, findHost, hostAndPort } from "../../model/addresses.ts";
 import { type Change, change, difference } from "../../model/change.ts";
 import type { ClusterSpec } from "../../model/clusterSpec.ts";
 import type { Feature } from "../../model/feature.ts";
@@ -39,7 +39,8 @@ export const sites: Feature = {
     const topology = {
       first: siteOf(plan, plan.nodes[0]!),
       fencing: plan.siteFencingSeconds,
-      hosts: Object.fromEntries(plan.hosts.map(({ address, site }) => [address, site])),
+      hosts: Object.fromEntries(allHosts(plan).map(({ address, site }) => [address, site])),
+      clients: plan.clientHosts?.map(({ address }) => address),
       nodes: Object.fromEntries(nodes),
     };
     return { "sites.json": `${JSON.stringify(topology, null, 1)}\n` };

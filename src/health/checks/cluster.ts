@@ -80,6 +80,10 @@ const skipsStandbys = (value: string) => !/^(on|remote_apply|true|yes|1)$/i.test
 function examineDurability({ plan }: Evidence, scope: ScopePlan, { name: primary, server }: Primary): Finding[] {
   const { standbys: declared, strict } = declaredSettings(scope);
   const { required, connected, blocked } = synchronousCommitState(server);
+  // A drain may leave fewer standbys than are declared.
+  const inService = onSameSite(plan, containerPlanOf(plan, primary), plan.nodes).filter(
+    (each) => each.scope === scope.name,
+  );
   const findings: Finding[] = [];
   const report = (detail: string, remedy: string) => findings.push(fail("durability", detail, remedy, primary));
   const lacksStandbys = (detail: string) =>
@@ -91,7 +95,7 @@ function examineDurability({ plan }: Evidence, scope: ScopePlan, { name: primary
   if (blocked) {
     const detail = `commits are blocked; synchronous standbys connected: ${connected} of ${required}`;
     findings.push(breaking(lacksStandbys(detail), "commits"));
-  } else if (required < declared) {
+  } else if (required < Math.min(declared, inService.length - 1)) {
     const lowered = required === 0 ? `0${strict ? "" : " (dataDurability: preferred)"}` : required;
     const detail = `Patroni has lowered the number of synchronous standbys from ${declared} to ${lowered} until more are available`;
     findings.push(lacksStandbys(detail));

@@ -1,4 +1,4 @@
-import { archiveSlot } from "../../cluster/config/settings.ts";
+import { archiveSlot, secondArchiveSlot } from "../../cluster/config/settings.ts";
 import { describeInodeShortage, isFull, isNearlyFull } from "../../docker/diskSpace.ts";
 import { clientScope, containerPlanOf } from "../../model/clusterPlan.ts";
 import { stackConfigPath } from "../../model/clusterSpec.ts";
@@ -148,6 +148,8 @@ function breakDownUsage(
 function slotRemedy(plan: Evidence["plan"], { node, slot }: { readonly node: string; readonly slot: string }): string {
   if (slot === archiveSlot)
     return `this WAL has not been archived yet; the log says why: ${logsCommand(plan.stack, node)}`;
+  if (slot === secondArchiveSlot)
+    return `the second repository lacks this WAL; the log says why: ${logsCommand(plan.stack, "backup-second")}`;
   const drop = `${superuserPsql(plan.stack, node)} -d postgres -c "select pg_drop_replication_slot('${slot}')"`;
   return `resume the client that reads from this slot. If the slot is no longer needed: ${drop}`;
 }

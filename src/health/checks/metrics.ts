@@ -42,7 +42,9 @@ export function examineMissingMetrics(
     const skipped = role === "node" ? "the disk, lock, transaction and wraparound checks" : "the checks that use them";
     const detail = `did not report its metrics within ${metricsTimeoutSeconds(role)} s; ${skipped} were skipped`;
     const finding = unknown("unknown", detail, restartRemedy(plan, name), name);
-    return role === "backup" ? needing(finding, "repository") : finding;
+    return role === "backup"
+      ? needing(finding, name.endsWith("-second") ? "second repository" : "repository")
+      : finding;
   });
 }
 

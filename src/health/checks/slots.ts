@@ -1,5 +1,6 @@
 import { upgradeRole } from "../../cluster/config/patroni.ts";
 import { archiveSlot } from "../../cluster/config/settings.ts";
+import { undrainCommand } from "../../features/drain/runtime.ts";
 import { psqlOnPrimary, type ScopePlan, slotOf } from "../../model/clusterPlan.ts";
 import { type Finding, fail, needing, note, pass, type Remedy, streamingTo, upRepairs } from "../../model/finding.ts";
 import { limits } from "../../observe/alerts.ts";
@@ -13,12 +14,16 @@ export function examineSlots(evidence: Evidence, scope: ScopePlan): Finding[] {
   const [primary] = writableNodes(evidence, scope);
   if (primary === undefined) return examineStandbyOnlySlots(evidence, scope, []);
   const slots = serverOf(evidence, primary)?.slots ?? [];
-  const others = slots.filter(({ name }) => name !== archiveSlot); // the backup checks cover that slot
+  const others = slots.filter(({ name }) => !name.startsWith(archiveSlot)); // the backup checks cover those
   const retention = others.map(({ name, status, active, kept, left }) => {
     const node = scope.nodes.find((each) => slotOf(each) === name);
+    const drained = evidence.plan.drained?.find(({ containers }) => containers.map(slotOf).includes(name));
     const subject = node === undefined ? `slot ${name}` : "its slot";
     const fault = (detail: string, remedy: Remedy) =>
-      needing(fail("slot", detail, remedy, node), ...(node ? streamingTo(node) : []));
+      needing(
+        fail("slot", detail, drained ? undrainCommand(evidence.plan.stack, drained.name) : remedy, node),
+        ...(node ? streamingTo(node) : []),
+      );
     if (status === "lost") {
       // A running node gets a new slot, and is re-cloned if necessary.
       const remedy = node ? upRepairs(evidence.plan) : lostSlotRemedy(evidence, name, primary);

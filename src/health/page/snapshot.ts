@@ -21,7 +21,7 @@ export async function readSnapshot(plan: ClusterPlan, connections: Connections):
     byName(plan.nodes, (name) => readHistory(plan, name)),
   ]);
   const links = linksOf(evidence, status.members, await readLogicalSlots(evidence, connections));
-  return { plan, at: evidence.at, backups: evidence.backups, status, links, history };
+  return { plan: evidence.plan, at: evidence.at, backups: evidence.backups, status, links, history };
 }
 
 /** Empty for a node that does not respond, which the status reports. */

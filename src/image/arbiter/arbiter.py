@@ -22,7 +22,7 @@ import certificate
 import yaml
 from etcd_gateway import call
 from files import read_text, write_text
-from sentinel import call_etcd, log, retry_until_answered, watch_nodes
+from sentinel import await_stopping_nodes, call_etcd, log, retry_until_answered, watch_nodes
 
 CONFIG = "/etc/postgres-cluster"
 DATA = "/var/lib/etcd/data"
@@ -139,6 +139,7 @@ def join(config: Mapping[str, Any], context: ssl.SSLContext) -> dict[str, str] |
         if known and not is_new:
             call(context, url, "cluster/member/remove", {"ID": known["ID"]})
         if not is_new:
+            remove_lost_members(config, context, url, [each for each in members if each is not known])
             members = call(context, url, "cluster/member/add", {"peerURLs": [own]})["members"]
         cluster = [f"{each.get('name') or name}={peer}" for each in members for peer in each["peerURLs"]]
         return {"initial-cluster": ",".join(cluster), "initial-cluster-state": "existing"}
@@ -147,6 +148,21 @@ def join(config: Mapping[str, Any], context: ssl.SSLContext) -> dict[str, str] |
     # All members need the same token, which must differ from that of other clusters.
     token = config["initial-cluster"] if other_members(config) else str(uuid.uuid4())
     return {"initial-cluster-token": token, "initial-cluster-state": "new"}
+
+
+def remove_lost_members(config: Mapping[str, Any], context: ssl.SSLContext, url: str, members: list[Any]) -> None:
+    """Removes the members that are neither declared nor running. etcd adds no member while one is down."""
+    declared = {each.partition("=")[2] for each in config["initial-cluster"].split(",")}
+    for member in members:
+        if declared.isdisjoint(member["peerURLs"]) and not any(map(is_listening, member["peerURLs"])):
+            call(context, url, "cluster/member/remove", {"ID": member["ID"]})
+
+
+def is_listening(url: str) -> bool:
+    address = urllib.parse.urlsplit(url)
+    with contextlib.suppress(OSError), socket.create_connection((address.hostname, address.port), timeout=3):
+        return True
+    return False
 
 
 def config_path() -> str:
@@ -167,6 +183,8 @@ def main() -> None:
 
     def stop(_signum: int, _frame: object) -> None:
         stopped.append(True)
+        if socket.gethostname() != "arbiter":
+            await_stopping_nodes()
         etcd.terminate()
 
     for each in (signal.SIGTERM, signal.SIGINT):

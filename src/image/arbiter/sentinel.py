@@ -20,6 +20,7 @@ LIVENESS_LOCKS = "/run/postgres-cluster"
 ETCD = "https://localhost:2379"
 NAMESPACE = "/service/"
 POLL_SECONDS = 0.1  # seconds
+SIGNAL_DELAY, ELECTION_TIME = 0.5, 1  # seconds
 
 
 def call_etcd(path: str, body: Mapping[str, Any], timeout: float = 2) -> dict[str, Any]:
@@ -79,6 +80,24 @@ def is_alive(lock_file: BinaryIO) -> bool:
         return True
     fcntl.flock(lock_file, fcntl.LOCK_UN)
     return False
+
+
+def await_stopping_nodes() -> None:
+    """Docker stops all containers of a host at once. A primary hands over faster, and more surely, while its etcd member still runs."""
+    time.sleep(SIGNAL_DELAY)
+    if any(map(is_stopping, os.listdir(LIVENESS_LOCKS))):
+        while any(map(is_stopping, os.listdir(LIVENESS_LOCKS))):
+            time.sleep(POLL_SECONDS)
+        time.sleep(ELECTION_TIME)
+
+
+def is_stopping(node: str) -> bool:
+    with open(f"{LIVENESS_LOCKS}/{node}", "rb") as lock_file:
+        try:
+            fcntl.flock(lock_file, fcntl.LOCK_SH | fcntl.LOCK_NB)
+        except BlockingIOError:
+            return False  # `watch_node` has found it dead
+        return bool(lock_file.read()) and is_alive(lock_file)  # see `before_stop` in node.py
 
 
 def watch_nodes() -> None:

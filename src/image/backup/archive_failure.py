@@ -14,6 +14,8 @@ from wal import is_wal_file, newest_timeline
 
 # pgBackRest's exit code if the repository has a different file of the same name.
 DUPLICATE = 45
+# … and if the background process has not reported a result in time.
+TIMED_OUT = 82
 
 
 def can_skip(path: str, code: int) -> bool:

@@ -9,6 +9,8 @@
   backup renew STANZA            accepts a new database under this name; old backups stay until they expire
   backup own STANZA              takes the repository over from another cluster of this name that no longer exists
   backup list                    prints the backups and their state, by stanza, as JSON
+  backup faults                  prints only the state of each stanza's last attempt, as JSON
+  backup probe STANZA            fails unless the repository can be read and written
   backup count                   prints the number of backups, without contacting a server
   backup flush STANZA            archives all WAL up to now
   backup restore STANZA DATA …   restores into a new data directory; options go to pgBackRest; the last line is JSON
@@ -24,12 +26,14 @@ import signal
 import sys
 import threading
 
-from archive_failure import DUPLICATE, can_skip, report_conflict
+from archive_failure import DUPLICATE, TIMED_OUT, can_skip, report_conflict
 from attempts import attempt, read_state, write_state
 from backup_service import serve
 from backup_status import describe_all, read_schedule
+from direct_access import require_delete_permission
 from ownership import claim_repository
 from programs import Failure
+from repository_host import switch_repository_host
 from restore import restore_server
 from restore_test import run_restore_test, serve_tests
 from take_backup import count_backups, flush_wal, forget_stanza, prepare_when_unlocked, take_backup
@@ -62,6 +66,8 @@ def main(command: str = "serve", *arguments: str) -> None:
         exit_with_caller()
     if command == "settle":
         path, code = arguments
+        if int(code) != DUPLICATE:
+            switch_repository_host(int(code) == TIMED_OUT)
         if can_skip(path, int(code)):
             sys.exit()
         if int(code) == DUPLICATE:
@@ -80,6 +86,11 @@ def main(command: str = "serve", *arguments: str) -> None:
                 verify_if_pending(stanza, log)
     elif command == "list":
         print(json.dumps(describe_all()))
+    elif command == "faults":
+        print(json.dumps([read_state(each) for each in read_schedule()["stanzas"]]))
+    elif command == "probe":
+        count_backups(*arguments)
+        require_delete_permission(*arguments)
     elif command == "count":
         print(sum(map(count_backups, read_schedule()["stanzas"])))
     elif command == "prove":

@@ -6,28 +6,30 @@ import signal
 import threading
 import time
 from collections import defaultdict
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from archive_failure import record_reported_conflict
 from attempts import attempt, give_way, is_transient, read_state, write_state
 from backoff import Backoff
-from backup_status import describe_all, last_primary_state, read_schedule, render_backup_metrics
+from backup_status import describe_all, last_primary_state, read_schedule, render_backup_metrics, render_standby_metrics
 from container_init import run_as_init
 from last_scan import is_scan_due, record_scan
 from metrics import Cached, serve_metrics
 from ownership import block_writes, claim_repository
 from pgbackrest import repository_location
 from programs import Failure, Log
+from reachable_servers import answers
 from recovery_window import is_chain_broken
 from repository import has_large_archive, info
 from restore_test import run_restore_test
 from restored_server import NEEDS_NEW_BACKUP
 from schedule import due_backup, is_test_due
-from stanza_servers import CONFIG
+from stanza_servers import CONFIG, IS_SECOND
 from take_backup import REPOSITORY, prepare_stanza, resolved_conflict, take_backup
 from timeline_conflict import TIMELINE_CONFLICT
 from verification import pending_segment, verify_if_pending
+from wal_copy import WalCopy
 from wal_retention import advance_archive_slots
 
 # Seconds until the next attempt, after one failure, two, and more.
@@ -37,6 +39,34 @@ RETRY_SECONDS = [5, 30, 300]
 prepared: dict[str, str] = {}
 # By stanza.
 tests, verifications = defaultdict[str, Backoff](Backoff), defaultdict[str, Backoff](Backoff)
+# Clear in a standby container while the main one responds.
+is_active = threading.Event()
+TAKEOVER_SECONDS = 30  # longer than the replacement of a container
+
+
+def watch_main_container(on_takeover: Callable[[], None]) -> None:
+    """In a standby container. It always accepts WAL from the nodes, but takes backups only without the main container."""
+    seen_at = time.monotonic()
+    while True:
+        main = read_schedule().get("main")  # absent when `up` is about to remove this container
+        if not main or answers({"host": main["host"], "host-port": main["port"]}):
+            seen_at = time.monotonic()
+            is_active.clear()
+        elif time.monotonic() - seen_at > TAKEOVER_SECONDS and not is_active.is_set():
+            print(f"the backup container on {main['host']} does not answer: taking over", flush=True)
+            prepared.clear()
+            is_active.set()
+            on_takeover()
+        time.sleep(5)
+
+
+def copy_wal() -> None:
+    copies: dict[str, WalCopy] = {}
+    while True:
+        copies = {each: copies.get(each) or WalCopy(each) for each in read_schedule()["stanzas"]}
+        for each in copies.values():
+            each.run()
+        time.sleep(1 if all(each.connection for each in copies.values()) else 5)
 
 
 def backup_failures(stanza: str) -> int:
@@ -58,6 +88,9 @@ def run_due_work(stanza: str, schedule: Mapping[str, Any]) -> float:
     """Takes a backup if one is due, and tests an untested one. Returns the seconds until the next call."""
     try:
         with attempt(stanza, lambda line: print(f"{stanza}: {line}", flush=True)) as log:
+            if not is_active.is_set():
+                claim_repository(stanza)
+                return 60
             started = time.monotonic()
             location = repository_location()
             is_first_run = prepared.get(stanza) != location
@@ -97,6 +130,7 @@ def monitor_repository() -> None:
     """Renews ownership, advances the archive slots and scans the repository. Has its own thread: none of this can wait for a backup."""
     last_error: dict[str, str] = {}
     while True:
+        is_active.wait()
         for stanza in read_schedule()["stanzas"]:
             try:
                 claim_repository(stanza)
@@ -118,7 +152,7 @@ def serve(on_host: str = "") -> None:
     write_state("place", folder=on_host, inode=on_host and os.stat(REPOSITORY).st_ino)
     folder = os.environ["PGBACKREST_CONFIG_PATH"]
     if not os.path.lexists(folder):
-        os.symlink(f"{CONFIG}/backup", folder)
+        os.symlink(f"{CONFIG}/backup-second" if IS_SECOND else f"{CONFIG}/backup", folder)
     for stanza in read_schedule()["stanzas"]:
         write_state(stanza, doing="checking the repository")
         with contextlib.suppress(Failure):  # the first attempt reports the error
@@ -134,9 +168,20 @@ def serve(on_host: str = "") -> None:
                 write_state(stanza, doing="checking the repository")
 
     signal.signal(signal.SIGHUP, retry_now)
+    if "main" in read_schedule():
+        threading.Thread(target=watch_main_container, args=(changed.set,), daemon=True).start()
+    else:
+        is_active.set()
+    if IS_SECOND:
+        threading.Thread(target=copy_wal, daemon=True).start()
     threading.Thread(target=monitor_repository, daemon=True).start()
     cached_status = Cached(describe_all, time.monotonic)
-    render_metrics = lambda: render_backup_metrics(cached_status(), read_schedule(), REPOSITORY, time.time())
+
+    def render_metrics() -> str:
+        if not is_active.is_set():
+            return render_standby_metrics()
+        return render_backup_metrics(cached_status(), read_schedule(), REPOSITORY, time.time())
+
     threading.Thread(target=serve_metrics, args=(8010, render_metrics), daemon=True).start()
     next_run, faulty = {}, {}
     while True:

@@ -17,6 +17,7 @@ from repository import has_large_archive, info, newest_label, restore_test_of
 from schedule import last_scheduled
 from stanza_servers import CONFIG
 from timeline_conflict import TIMELINE_CONFLICT, describe_conflict, read_conflict
+from wal_copy import describe_copy
 from wal_retention import advance_archive_slots
 
 
@@ -47,7 +48,7 @@ def describe_all() -> dict[str, Any]:
     """By stanza: pgBackRest's info, the state of the last attempt, and the last scan. `status` reads this format."""
     found = {}
     for stanza in read_schedule()["stanzas"]:
-        found[stanza] = read_state(stanza)
+        found[stanza] = read_state(stanza) | describe_copy(stanza)
         try:
             require_reachable(stanza)
             stanza_info = info(stanza)
@@ -71,6 +72,7 @@ HELP = {
     "backup_bytes": "Size of the backups in the repository, without WAL.",
     "backup_damage": "Missing or damaged files in the repository.",
     "archive_gap": "1 while missing WAL keeps every backup from being recovered to the present.",
+    "archive_waiting_seconds": "For the second repository: seconds since it last had all completed WAL files.",
     **DISK_HELP,
 }
 
@@ -81,6 +83,12 @@ def render_backup_metrics(found: Mapping[str, Any], schedule: Mapping[str, Any],
     return render(
         [*(each for stanza in found for each in stanza_metrics(stanza, found[stanza], schedule, now)), *disk], HELP
     )
+
+
+def render_standby_metrics() -> str:
+    """While the main container reports on the repository: only whether the standby could write there."""
+    failures = {each: read_state(each).get("failures", 0) for each in read_schedule()["stanzas"]}
+    return render([Metric("backup_failures", count, {"stanza": each}) for each, count in failures.items()], HELP)
 
 
 def stanza_metrics(stanza: str, found: Mapping[str, Any], schedule: Mapping[str, Any], now: float) -> Iterator[Metric]:
@@ -98,6 +106,8 @@ def stanza_metrics(stanza: str, found: Mapping[str, Any], schedule: Mapping[str,
     yield Metric("backup_unproven_seconds", max(0, now - since), labels)
     yield Metric("backup_failures", found.get("failures", 0), labels)
     yield Metric("backup_bytes", sum(each["info"]["repository"]["delta"] for each in backups), labels)
+    if "copy" in found:
+        yield Metric("archive_waiting_seconds", found["copy"]["lag"], labels)
     if found.get("scanning"):
         return  # not known yet
     yield Metric("backup_damage", len(found.get("missing") or []), labels)

@@ -5,6 +5,7 @@ Their timelines would collide. The owning cluster writes a heartbeat into the re
 
 import errno
 import fcntl
+import hashlib
 import json
 import os
 import time
@@ -13,11 +14,13 @@ from collections.abc import Mapping
 from typing import Any
 
 from attempts import read_state
+from certificate import TLS
 from direct_access import require_reachable
 from files import read_text, write_text
 from pgbackrest import pgbackrest
 from programs import Failure
 from repository import read_marker, write_marker
+from repository_host import has_standby
 
 # In the backup container's volume, which lives as long as the cluster's data.
 IDENTITY = "/var/lib/pgbackrest/identity"
@@ -37,6 +40,19 @@ def identity() -> str:
 
 def is_free(owner: Mapping[str, Any], own: str, now: float) -> bool:
     return not owner or owner["cluster"] == own or owner["at"] < now - OWNER_TIMEOUT
+
+
+def shared_ownership(owner: Mapping[str, Any], own: str) -> tuple[bool, dict[str, Any]]:
+    """Whether the owner is another backup container of this cluster, and what to add to the marker. Containers that have had the same
+    certificate once stay partners, because a host may miss a rotation."""
+    partners = owner.get("partners", [])
+    if not has_standby():
+        return own in partners, {}
+    certificate = hashlib.sha256(read_text(f"{TLS}/node.pem").partition("-----END")[0].encode()).hexdigest()
+    if own in partners:
+        return True, {"certificate": certificate, "partners": partners}
+    is_partner = owner.get("certificate") == certificate
+    return is_partner, {"certificate": certificate, "partners": [*partners, own] if is_partner else [own]}
 
 
 def block_writes(stanza: str) -> None:
@@ -60,7 +76,8 @@ def claim_repository(stanza: str, force: bool = False) -> None:
 def write_heartbeat(stanza: str, force: bool) -> None:
     """Renews the owner marker if it is due. Raises Failure if the owner is another cluster, or the folder was replaced."""
     owner, own, now = read_marker("owner", stanza) or {}, identity(), time.time()
-    if not force and not is_free(owner, own, now):
+    is_partner, shared = shared_ownership({} if force else owner, own)
+    if not force and not is_partner and not is_free(owner, own, now):
         block_writes(stanza)
         raise Failure(
             "the repository belongs to another cluster of this name, which is still using it", "other cluster"
@@ -71,9 +88,10 @@ def write_heartbeat(stanza: str, force: bool) -> None:
             f"{folder['folder']} is not the same folder as before, and lacks the newest backups: check that its disk is mounted",
             "other folder",
         )
-    if owner.get("cluster") != own or owner["at"] < now - HEARTBEAT or owner.get("inode") != folder.get("inode"):
+    is_recorded = (is_partner or owner.get("cluster") == own) and all(owner.get(key) == shared[key] for key in shared)
+    if not is_recorded or owner["at"] < now - HEARTBEAT or owner.get("inode") != folder.get("inode"):
         try:
-            write_marker("owner", stanza, {"cluster": own, "at": int(now), "inode": folder.get("inode")})
+            write_marker("owner", stanza, {"cluster": own, "at": int(now), "inode": folder.get("inode"), **shared})
         except OSError as error:
             # A full repository keeps its owner: only the owner may free disk space there, and reports if that fails.
             if error.errno != errno.ENOSPC or owner.get("cluster") != own:

@@ -3,14 +3,19 @@
 import contextlib
 import glob
 import re
+import socket
 from typing import Any
 
 import psycopg2
 import yaml
 from files import read_text
 from programs import NO_TIMEOUTS, Failure
+from wal import ARCHIVE_SLOT, SECOND_ARCHIVE_SLOT
 
 CONFIG = "/etc/postgres-cluster"
+# Whether this container has the second repository, and the slot that retains WAL for this container.
+IS_SECOND = socket.gethostname() in ("backup-second", "backup-other-second")
+SLOT = SECOND_ARCHIVE_SLOT if IS_SECOND else ARCHIVE_SLOT
 
 
 class Unreachable(Failure):

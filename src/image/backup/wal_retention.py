@@ -12,8 +12,8 @@ from programs import Failure
 from psycopg2 import extras
 from recovery_window import PrimaryState
 from repository import archive_entries, archive_entries_since, raw_info, read_history
-from stanza_servers import Unreachable, addresses, connect, query_column
-from wal import ARCHIVE_SLOT, SEGMENT, as_lsn, is_wal_file, segment
+from stanza_servers import IS_SECOND, SLOT, Unreachable, addresses, connect, query_column
+from wal import SEGMENT, as_lsn, is_wal_file, segment
 
 
 def advance_archive_slots(stanza: str) -> PrimaryState | None:
@@ -22,14 +22,16 @@ def advance_archive_slots(stanza: str) -> PrimaryState | None:
     read_info = functools.cache(lambda: raw_info(stanza))
     for address in addresses(stanza):
         with contextlib.suppress(Unreachable), replicator(stanza, address) as cursor:
-            ensure_archive_slot(cursor)
-            state = read_slot_state(cursor)
+            ensure_archive_slot(cursor, SLOT)
+            state = read_slot_state(cursor, SLOT)
             since, current = state.restart_lsn // SEGMENT, state.end // SEGMENT
             first = min(first_missing(read_info(), state.timeline, since), current) if since < current else since
             if first > since:
-                cursor.execute(f"select pg_replication_slot_advance('{ARCHIVE_SLOT}', '{as_lsn(first * SEGMENT)}')")
+                cursor.execute(f"select pg_replication_slot_advance('{SLOT}', '{as_lsn(first * SEGMENT)}')")
             if state.is_primary:
-                pending = next_to_archive(stanza, state.timeline, address) if first < current else first
+                pending = (
+                    next_to_archive(stanza, state.timeline, address) if first < current and not IS_SECOND else first
+                )
                 primary = PrimaryState(state.timeline, max(first, pending))
                 if state.timeline > 1:
                     archive_history(read_info(), state.timeline, address)

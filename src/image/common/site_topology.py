@@ -25,6 +25,7 @@ class Topology(NamedTuple):
     remote_addresses: frozenset[str] = frozenset()
     is_first_site: bool = True
     fencing: float | None = None  # seconds
+    client_addresses: frozenset[str] = frozenset()
 
 
 last = ("", Topology())
@@ -52,4 +53,5 @@ def parse(config: dict, own_name: str) -> Topology:
         frozenset(address for address, each in config["hosts"].items() if each != site),
         config["first"] == site,
         config.get("fencing"),
+        frozenset(config.get("clients", ())),
     )

@@ -15,6 +15,7 @@ MESSAGE_PREFIX = "postgres-cluster"
 EMPTY_COMMIT = f"select pg_logical_emit_message(true, '{MESSAGE_PREFIX}', '')"
 # The slot that retains WAL until it is archived (see `archive_slot`). No node's slot can have this name.
 ARCHIVE_SLOT = "_archive"
+SECOND_ARCHIVE_SLOT = "_archive_second"  # the same for the second repository
 
 
 def position(lsn: str) -> int:

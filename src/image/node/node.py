@@ -4,6 +4,7 @@
 The node's name is the container's hostname, and its configuration is the directory of that name.
 """
 
+import contextlib
 import fcntl
 import os
 import shutil
@@ -60,6 +61,12 @@ def prepare_data_directory(data: str) -> None:
         os.remove(f"{data}/postmaster.pid")
 
 
+def before_stop() -> None:
+    with contextlib.suppress(OSError):
+        os.truncate(LIVENESS_LOCK, 1)  # tells the arbiter that this node is stopping
+    checkpoint_primary()
+
+
 def checkpoint_primary() -> None:
     """Flushes the buffers while clients still write. When Patroni is terminated, it leaves that to the shutdown, which blocks them."""
     try:
@@ -76,15 +83,15 @@ def checkpoint_primary() -> None:
 if __name__ == "__main__":
     if not os.path.isdir(CONFIG):
         sys.exit(f"{CONFIG} does not exist: the container's hostname must be the name of a declared node")
-    # Opened for appending, never truncated: a restored file must not lose the lock of another holder.
-    lock_file = open(LIVENESS_LOCK, "ab")  # noqa: SIM115, held until this process exits
+    # The file is never replaced, which would lose the lock of another holder.
+    lock_file = open(LIVENESS_LOCK, "wb")  # noqa: SIM115, held until this process exits
     fcntl.flock(lock_file, fcntl.LOCK_SH)
     os.makedirs(f"{PGBACKREST}/conf.d", exist_ok=True)
     for link, target in LINKS.items():
         if not os.path.lexists(link):
             os.symlink(target, link)
     if os.getpid() == 1:
-        run_as_init(["env", f"PGOPTIONS={NO_TIMEOUTS}", "nice", "pgbackrest", "server"], checkpoint_primary)
+        run_as_init(["env", f"PGOPTIONS={NO_TIMEOUTS}", "nice", "pgbackrest", "server"], before_stop)
     import patches
     from machine_limits import MachineLimits
     from temp_file_guard import watch_temp_files

@@ -55,16 +55,24 @@ def recovery_impact(found: Sequence[Fault], config: Config, notifier: str) -> st
         return unknown
     if "backup" not in config["roles"]:
         return "backups are turned off, so there is no point-in-time recovery"
-    host = host_of("backup", config)
-    for each in found:
-        if (each.kind, each.instance) in (("unreachable", "backup"), ("host", host)):
-            return "the backup service is unavailable, so point-in-time recovery may lack the latest changes"
+    outages = {(each.kind, each.instance) for each in found}
+    available = [
+        name
+        for name in ("backup", "backup-standby")
+        if name in config["roles"]
+        and name not in config.get("drained", ())
+        and outages.isdisjoint({("unreachable", name), ("host", host_of(name, config))})
+    ]
+    if not available:
+        return "the backup service is unavailable, so point-in-time recovery may lack the latest changes"
+    host = host_of(available[0], config)
+    found = [each for each in found if not each.instance.endswith("-second")]  # the first repository does not need it
     if failures := phrases(BACKUP_FAULTS, found):
         return failures[0]
     for each in found:
         if each.kind in BACKUP_DOUBTS or (each.kind.startswith("no report") and host_of(each.instance, config) == host):
             return f"{unknown}: {each.text}"
-    if (site := site_of("backup", config)) != site_of(notifier, config):
+    if (site := site_of(available[0], config)) != site_of(notifier, config):
         return f"{unknown}: only site {site} monitors them"
     return "backups and point-in-time recovery work"
 

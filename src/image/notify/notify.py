@@ -13,11 +13,12 @@ import sys
 import threading
 import time
 import urllib.request
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import certificate
+from drained import drained_containers
 from faults import SEVERITY, Config, Fault, FaultTimer, Scraped, container_faults, find_faults, health_of
 from files import read_text
 from host_reports import HostReports
@@ -47,6 +48,16 @@ def scrape_all(urls: Mapping[str, str]) -> Scraped:
     """Scrapes concurrently, so that the timeouts of a dead host do not add up and delay this host's report."""
     with ThreadPoolExecutor(max(1, len(urls))) as pool:
         return dict(zip(urls, pool.map(scrape, urls.values()), strict=True))
+
+
+def without_drained(config: Config, drained: Collection[str]) -> Config:
+    """The configuration for the containers that are in service."""
+    lists = {key: [name for name in config[key] if name not in drained] for key in ("nodes", "entrances")}
+    by_name = {
+        key: {name: value for name, value in config.get(key, {}).items() if name not in drained}
+        for key in ("containers", "beside")
+    }
+    return {**config, **lists, **by_name, "drained": drained}
 
 
 def observe(config: Config, reports: HostReports) -> list[Fault]:
@@ -133,7 +144,9 @@ def main() -> None:
     render_metrics = lambda: render(webhook.metrics(), WEBHOOK_HELP)
     threading.Thread(target=serve_metrics, args=(PORT, render_metrics), daemon=True).start()
     while True:
-        config = json.loads(read_text(f"{FOLDER}/config.json"))  # `up` may have changed it
+        while NAME in (drained := drained_containers()):
+            time.sleep(INTERVAL)
+        config = without_drained(json.loads(read_text(f"{FOLDER}/config.json")), drained)  # `up` may have changed it
         store.members = config.get("etcd_by_notifier", {}).get(NAME, config["etcd"])
         webhook.configure(read_text(f"{FOLDER}/url").strip(), read_text(f"{FOLDER}/ca.crt"))
         found = observe(config, reports)

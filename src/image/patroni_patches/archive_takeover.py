@@ -1,6 +1,7 @@
 """Maintains the archive slot (see `archive_slot`) on this node, and has a new primary archive the WAL that the old one did not."""
 
 import contextlib
+import os
 import signal
 import threading
 import time
@@ -9,10 +10,10 @@ from typing import Any
 import psycopg2
 from archive_slot import ensure_archive_slot, read_slot_state, retain_all_wal
 from local_server import connect_local, signal_archiver
-from wal import ARCHIVE_SLOT, SEGMENT
+from wal import ARCHIVE_SLOT, SECOND_ARCHIVE_SLOT, SEGMENT
 from wal_directory import mark_inherited_ready
 
-DROP = f"select pg_drop_replication_slot(slot_name) from pg_replication_slots where slot_name = '{ARCHIVE_SLOT}' and not active"
+DROP = "select pg_drop_replication_slot(slot_name) from pg_replication_slots where slot_name = any(%s) and not active"
 
 
 class ArchiveTakeover:
@@ -24,17 +25,17 @@ class ArchiveTakeover:
     def __init__(self, server: Any) -> None:
         self.server = server
         self.changes = 0
-        self.has_backups = True
+        self.unused_slots: list[str] = []
 
     def drop_unused_slot(self, cluster: Any) -> None:
-        """Drops the slot if backups are off, since nothing advances it then. Patroni would drop only slots that existed when it last listed
-        them."""
+        """Drops the slot of a repository that is not declared, since nothing advances it. Patroni would drop only slots that existed when
+        it last listed them."""
         if cluster.config:
-            self.has_backups = any(
-                each.get("name") == ARCHIVE_SLOT for each in cluster.config.data.get("ignore_slots", [])
-            )
-        if not self.has_backups and self.server.state == "running":
-            self.server.slots_handler._query(DROP)
+            used = {each.get("name") for each in cluster.config.data.get("ignore_slots", [])}
+            self.unused_slots = [each for each in (ARCHIVE_SLOT, SECOND_ARCHIVE_SLOT) if each not in used]
+        present = [each for each in self.unused_slots if os.path.exists(f"{self.server.data_dir}/pg_replslot/{each}")]
+        if present and self.server.state == "running":
+            self.server.slots_handler._query(DROP, present)
 
     def on_event(self, event: str) -> None:
         if event in ("on_start", "on_role_change") and not self.server.bootstrapping:
@@ -49,7 +50,7 @@ class ArchiveTakeover:
             if not server:
                 return
             with contextlib.closing(server), server.cursor() as cursor:
-                if not self.has_backups:
+                if ARCHIVE_SLOT in self.unused_slots:
                     return
                 if ensure_archive_slot(cursor):
                     retain_all_wal(read_slot_state(cursor))

@@ -10,11 +10,13 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 from bootstrap_election import declared_nodes
+from drained import drained_containers
 from metrics import Metric, disk_metrics, render
 from metrics_history import MetricsHistory, summary
 from node_metrics import HOME, NODE_HELP, certificate_metrics, disk_usage_metrics, memory_metrics, package_metrics
 from patching import add_endpoint, wrap
 from patroni.api import RestApiHandler
+from repository_host import has_standby
 from server_metrics import ServerMetrics
 from site_link import SiteLink
 from site_topology import topology
@@ -64,9 +66,13 @@ class MetricsEndpoint:
                     self.logged_errors.add(type(error).__name__)
                     logger.exception("cannot collect the %s metrics", part)
             found.append(Metric("unknown_seconds", now - self.collected_at.setdefault(part, now), {"part": part}))
+        drained = drained_containers()
+        found += [Metric("drained", 1, {"container": each}) for each in sorted(drained)]
+        if "backup" in drained and not has_standby():  # the size of the queue still has its alert
+            found = [each for each in found if each.name != "archive_waiting_seconds"]
         if self.patroni.ha.is_standby_cluster():
             found.append(Metric("primary_site_silent_seconds", self.site_link.silence()))
-        elif lag := self.site_link.lag.seconds_and_bytes:
+        elif (lag := self.site_link.lag.seconds_and_bytes) and not drained.issuperset(topology().remote):
             found += [Metric("standby_site_lag_seconds", lag[0]), Metric("standby_site_lag_bytes", lag[1])]
         return [*found, Metric("memory_kills_recent", self.recent_kills(found))]
 
@@ -78,7 +84,8 @@ class MetricsEndpoint:
 
     def server_metrics(self) -> list[Metric]:
         name, scope = self.patroni.postgresql.name, self.patroni.config["scope"]
-        found = self.server.collect([each for each in (*declared_nodes(scope), *topology().remote) if each != name])
+        standbys = {*declared_nodes(scope), *topology().remote} - {name} - drained_containers()
+        found = self.server.collect(sorted(standbys))
         # Patroni's own metrics report a server that is not running.
         if not found and self.patroni.postgresql.state == "running":
             raise TimeoutError("PostgreSQL is running, but does not respond to the metrics query")

@@ -10,6 +10,7 @@ from urllib.parse import urlparse
 
 import psycopg2
 from declared_hosts import UNDECLARED, is_declared
+from drained import drained_containers
 from draining import still_primary
 from local_server import connect_local
 from monotonic_clock import clock
@@ -153,7 +154,10 @@ class RoleMonitor:
             if not self.follows and self.site_link.is_upstream_current(cursor):
                 cursor.execute(IS_FOLLOWING)
                 ((self.follows,),) = cursor.fetchall()
-            self.is_lagging = in_recovery and self.exceeds_max_lag(cursor)
+            # Proxies send no new reader to a standby that reports `lagging`.
+            self.is_lagging = in_recovery and (
+                self.exceeds_max_lag(cursor) or self.patroni.postgresql.name in drained_containers()
+            )
         if in_recovery:
             is_stale = self.stall_detector.is_stalled(int(received or 0), self.patroni.ha.cluster)
             return "standby" if self.follows and not is_stale else ""

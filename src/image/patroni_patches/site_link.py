@@ -15,6 +15,7 @@ from typing import Any
 
 import certificate
 import site_rule as rule
+from drained import drained_containers
 from patroni import psycopg
 from patroni.exceptions import PatroniException
 from site_lag import SiteLag
@@ -142,7 +143,11 @@ class SiteLink:
         """Whether a primary may show its role to a proxy. When a link returns, the other site's proxies must not find a second primary."""
         if address not in topology().remote_addresses:
             return True
-        return time.monotonic() - self.reached_at < MAX_SILENCE and self.may_write()
+        # Client hosts outlive their site's nodes, when those are drained, or given up by a forced failover.
+        has_lost_its_nodes = address in topology().client_addresses and (
+            self.state().get("alone") or drained_containers().issuperset(topology().remote)
+        )
+        return (has_lost_its_nodes or time.monotonic() - self.reached_at < MAX_SILENCE) and self.may_write()
 
     # ---- The exchange
 

@@ -2,6 +2,7 @@
 """Closes each of PgBouncer's server connections when its transaction ends: on request, and when the session defaults change."""
 
 import contextlib
+import os
 import sys
 import time
 from typing import Any
@@ -13,8 +14,9 @@ POLL_SECONDS = 10  # seconds
 
 # Connects the same way as PgBouncer's password lookup.
 TLS = "/etc/postgres-cluster/tls"
+LOGIN = f"{TLS}/login.pem" if os.path.exists(f"{TLS}/login.pem") else f"{TLS}/node.pem"
 PRIMARY = f"""host=127.0.0.1 user=postgres_cluster_pool dbname=postgres connect_timeout=5 options='-c search_path='
-    sslmode=verify-full sslrootcert={TLS}/ca.crt sslcert={TLS}/node.pem sslkey={TLS}/node.pem"""
+    sslmode=verify-full sslrootcert={TLS}/ca.crt sslcert={LOGIN} sslkey={LOGIN}"""
 # The parameters that a server reports at login: the server-wide values, and those set for roles and databases.
 SESSION_DEFAULTS = """select concat_ws(' ', whose, name, setting) from (
         select '' as whose, name, setting from pg_settings

@@ -13,12 +13,12 @@ from wal import ARCHIVE_SLOT, SEGMENT, as_lsn, position
 from wal_directory import WAL, local_history
 
 
-def ensure_archive_slot(cursor: Any) -> bool:
+def ensure_archive_slot(cursor: Any, slot: str = ARCHIVE_SLOT) -> bool:
     """Creates the slot if it is missing, or if it was invalidated and so retains nothing. Returns whether it was created."""
     cursor.execute(f"""select pg_drop_replication_slot(slot_name) from pg_replication_slots
-        where slot_name = '{ARCHIVE_SLOT}' and wal_status = 'lost'""")
-    cursor.execute(f"""select pg_create_physical_replication_slot('{ARCHIVE_SLOT}', true)
-        where not exists (select from pg_replication_slots where slot_name = '{ARCHIVE_SLOT}')""")
+        where slot_name = '{slot}' and wal_status = 'lost'""")
+    cursor.execute(f"""select pg_create_physical_replication_slot('{slot}', true)
+        where not exists (select from pg_replication_slots where slot_name = '{slot}')""")
     return cursor.rowcount > 0
 
 
@@ -31,12 +31,12 @@ class SlotState(NamedTuple):
     end: int
 
 
-def read_slot_state(cursor: Any) -> SlotState:
+def read_slot_state(cursor: Any, slot: str = ARCHIVE_SLOT) -> SlotState:
     cursor.execute(f"""select not pg_is_in_recovery(), restart_lsn,
         case when pg_is_in_recovery() then (select timeline_id from pg_control_checkpoint())
             else ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int end,
         case when pg_is_in_recovery() then pg_last_wal_replay_lsn() else pg_current_wal_flush_lsn() end
-        from pg_replication_slots where slot_name = '{ARCHIVE_SLOT}'""")
+        from pg_replication_slots where slot_name = '{slot}'""")
     ((is_primary, restart_lsn, timeline, end),) = cursor.fetchall()
     return SlotState(is_primary, position(restart_lsn), timeline, position(end))
 

@@ -24,12 +24,12 @@ TIMEOUT, LONG_TRANSACTION = 5, 0.5
 LATE_CONNECT = 0.15
 LATE_CONNECT_ACROSS_SITES = 0.35
 
-# Only the pooler logs in with the cluster's certificate as other roles than these.
+# Only the pooler logs in with a certificate as other roles than these.
 POOLED = """select coalesce(extract(epoch from clock_timestamp() - xact_start), 0),
         format('pid %s of %s%s, since %s s: %s', pid, usename, ' (' || nullif(application_name, '') || ')',
             extract(epoch from clock_timestamp() - xact_start)::int, left(regexp_replace(query, '\\s+', ' ', 'g'), 60)), usename
     from pg_stat_activity join pg_stat_ssl using (pid)
-    where backend_type = 'client backend' and client_dn = '/CN=node'
+    where backend_type = 'client backend' and client_dn in ('/CN=node', '/CN=client-pooler')
         and usename <> all ('{replicator,rewind,subscriber,backup}')"""
 
 # The roles in session mode, or `*` for all. Their clients keep their server connections, so waiting for those would be in vain.

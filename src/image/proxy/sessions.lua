@@ -142,7 +142,9 @@ core.register_task(function()
       if status:find("DOWN") then
         down[name] = before[name] or seconds()
         local down_for = seconds() - down[name]
-        if down_for >= max_seconds or down_for >= min_seconds and is_superseded(name:match("^(.*)/(.*)$")) then
+        -- No transaction can finish on a host that does not even accept the health check.
+        local grace = (server:get_stats().check_status or ""):find("L4") and 0.5 or min_seconds
+        if down_for >= max_seconds or down_for >= grace and is_superseded(name:match("^(.*)/(.*)$")) then
           server:shut_sess()
         end
       end

@@ -13,11 +13,11 @@ COMMANDS_WITH_SERVERS = ("backup", "check", "stanza-create", "stanza-upgrade")
 TIMEOUT = 10  # seconds
 
 
-def answers(server: Mapping[str, str]) -> bool:
+def answers(server: Mapping[str, str], timeout: int = TIMEOUT) -> bool:
     port = [f"--tls-server-port={server['host-port']}"] if "host-port" in server else []
     # pgBackRest's own io-timeout applies to each of several attempts.
     return (
-        execute("timeout", "-sKILL", f"{TIMEOUT}", "pgbackrest", "server-ping", *port, server["host"]).returncode == 0
+        execute("timeout", "-sKILL", f"{timeout}", "pgbackrest", "server-ping", *port, server["host"]).returncode == 0
     )
 
 

@@ -66,6 +66,11 @@ const hosts = {
     schema: hostNameSchema,
     otherwise: "all hosts are one site",
   },
+  role: {
+    text: "A `client` host runs only the proxy and the pooler, on 127.0.0.1, for its applications. It has no data and no vote. See [Client hosts](../how-to/multiple-hosts.md#client-hosts).",
+    schema: choice(["database", "client"], "role of a host"),
+    default: "database",
+  },
 } satisfies Keys;
 
 const resources = {
@@ -167,7 +172,7 @@ export const clusterKeys = {
     },
   },
   hosts: {
-    text: "The Docker hosts of a multi-host cluster: three or more, or just one in a `site`. Not every host needs a node. See [Multiple hosts](../how-to/multiple-hosts.md).",
+    text: "The Docker hosts of a multi-host cluster: three or more database hosts, or just one in a `site`. Not every host needs a node. See [Multiple hosts](../how-to/multiple-hosts.md).",
     isList: true,
     otherwise: "a single host, the current Docker Engine",
     keys: hosts,
@@ -251,12 +256,12 @@ export const clusterKeys = {
     keys: {
       // The maximums stay far below the year 9999, the last that X.509 can express.
       days: {
-        text: "The validity of the cluster's certificate, in days.",
+        text: "The validity of the cluster's certificate, in days. Only `up` renews it.",
         schema: wholeNumber(1, 12_166),
-        default: 365,
+        otherwise: "`caDays`",
       },
       caDays: {
-        text: "The validity of the CA certificate, in days. It must be at least three times `days`.",
+        text: "The validity of the CA certificate, in days. If `days` is set, this must be at least three times as much.",
         schema: wholeNumber(3, 36_500),
         default: 3650,
       },

@@ -3,6 +3,7 @@ import { containerOf } from "../../docker/clusterContainers.ts";
 import { ignoreNotFound } from "../../docker/container.ts";
 import { imageId, imageNameOf } from "../../docker/images.ts";
 import { JobContainer } from "../../docker/job.ts";
+import { chooseRepository, namesOf, type RepositoryName } from "../../features/backups/services.ts";
 import { renderReport } from "../../health/report.ts";
 import { paths } from "../../model/paths.ts";
 import { planCluster } from "../../plan/planCluster.ts";
@@ -22,9 +23,9 @@ import { refuseUnreachableHosts } from "./unreachableHosts.ts";
 // may have pending changes to other resources.
 
 /** Takes the image and the repository's secrets from what the last `pulumi up` has left on the host, even if it failed. */
-export async function prepareProgramCluster(stack: string): Promise<RestoreContext> {
+export async function prepareProgramCluster(stack: string, repository?: RepositoryName): Promise<RestoreContext> {
   const source = await loadProgramSpec(stack);
-  if (!source.backups) throw new UserError(`Cluster ${stack} has no backups: its \`backups\` are turned off.`);
+  const backups = chooseRepository(source, repository);
   await refuseUnreachableHosts(source);
   await refuseOtherProject(stack, { hosts: source.hosts });
   const plan = planCluster(source);
@@ -39,8 +40,8 @@ export async function prepareProgramCluster(stack: string): Promise<RestoreConte
   }
   const volumes = { [paths.config]: `${plan.configVolume}:ro` };
   await using job = await JobContainer.start({ stack, purpose: "secrets", image, volumes }, engine);
-  const secrets = await job.run(["cat", `${paths.config}/backup/secrets/secrets.conf`]);
-  return { source, plan, image, secrets, prepared: await prepareApplied(stack), inProgram: true };
+  const secrets = await job.run(["cat", `${paths.config}/${namesOf(backups).config}/secrets/secrets.conf`]);
+  return { source, backups, plan, image, secrets, prepared: await prepareApplied(stack), inProgram: true };
 }
 
 /** Starts and verifies the restored cluster, as the post-deploy hook would. Returns the exit code; undefined if containers are missing. */

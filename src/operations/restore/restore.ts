@@ -3,8 +3,14 @@ import { imageOf } from "../../docker/buildImage.ts";
 import { containerOf } from "../../docker/clusterContainers.ts";
 import type { Container } from "../../docker/container.ts";
 import { RecoveryTargetNotCovered, runRestore } from "../../features/backups/runRestore.ts";
+import {
+  type BackupService,
+  chooseRepository,
+  type RepositoryName,
+  withKind,
+} from "../../features/backups/services.ts";
 import { isMultiHost, nameOnHost } from "../../model/addresses.ts";
-import { type ClusterPlan, clientScope, dockerCommand } from "../../model/clusterPlan.ts";
+import { type ClusterPlan, clientScope, dockerCommand, repositoryContainers } from "../../model/clusterPlan.ts";
 import { type ClusterSpec, stackConfigPath } from "../../model/clusterSpec.ts";
 import { paths } from "../../model/paths.ts";
 import { otherVersionOf, versionOf, versions } from "../../model/postgres/versions.ts";
@@ -58,6 +64,7 @@ interface RestoreOptions {
   readonly backup?: string;
   /** The PostgreSQL version that served clients at the recovery target, if there has been an upgrade since. */
   readonly postgres?: number;
+  readonly repository?: RepositoryName;
   readonly yes?: boolean;
 }
 
@@ -142,8 +149,8 @@ async function restoreVersion(options: RestoreOptions, target: RecoveryTarget | 
   if (refusal) return refusal;
   const exitCode = await (run.inProgram ? startProgramCluster(run) : startStack(plan.stack));
   // The backups in these stanzas belong to a server that no longer exists.
-  if (exitCode === 0)
-    for (const stanza of emptyStanzas) await containerOf(plan, "backup").run(["backup", "forget", stanza]);
+  for (const name of exitCode === 0 ? repositoryContainers(plan) : [])
+    for (const stanza of emptyStanzas) await containerOf(plan, name).run(["backup", "forget", stanza]);
   return exitCode ?? 0;
 }
 
@@ -166,7 +173,7 @@ async function prepareStack(options: RestoreOptions, goal: string): Promise<Rest
   const current = await loadSpecFromFile(projectDir, stack);
   const text = await stackFileToRestore(current, options);
   const source = specFromText(stack, text);
-  if (!source.backups) throw new UserError(`Stack ${stack} has no backups: its \`backups\` are turned off.`);
+  const backups = chooseRepository(source, options.repository);
   await refuseUnreachableHosts(source);
   say(`${as ?? stack}: restoring ${goal}`);
   if (!isMultiHost(source)) await prepare({ docker: "install", baseImage: true });
@@ -176,20 +183,23 @@ async function prepareStack(options: RestoreOptions, goal: string): Promise<Rest
   const plan = planCluster(spec);
   const prepared = await prepare({ pulumi: true, stack: plan.stack });
   await buildImage(prepared, plan);
-  const secrets = await readRepositorySecrets(prepared, source);
-  if (source.postgres === current.postgres) await archiveCurrentWal(planCluster(source));
-  return { source, secrets, plan, prepared, image: imageOf(spec).name };
+  const secrets = await readRepositorySecrets(prepared, stack, backups);
+  if (source.postgres === current.postgres) await archiveCurrentWal(planCluster(source), backups);
+  return { source, backups, secrets, plan, prepared, image: imageOf(spec).name };
 }
 
-async function prepareProgram({ stack, as, postgres }: RestoreOptions, goal: string): Promise<RestoreContext> {
-  const context = await prepareProgramCluster(stack);
+async function prepareProgram(
+  { stack, as, postgres, repository }: RestoreOptions,
+  goal: string,
+): Promise<RestoreContext> {
+  const context = await prepareProgramCluster(stack, repository);
   if (as || postgres)
     throw new UserError(
       `--as and --postgres need a stack file, and a program declares ${stack}. Use --in-place or --database.`,
     );
   await nextStepOrRefuse(context);
   say(`${stack}: restoring ${goal}`);
-  await archiveCurrentWal(context.plan);
+  await archiveCurrentWal(context.plan, context.backups);
   return context;
 }
 
@@ -266,7 +276,7 @@ async function restoreScopes(run: RestoreRun, interrupted: AbortSignal): Promise
     interrupted.throwIfAborted();
     if (as) {
       await nextStepOrRefuse({ source, as, volumeJob }, node.keeps.volume);
-      await refuseExistingStanza(job.container, source, scope.stanza, as);
+      await refuseExistingStanza(job.container, run.backups, scope.stanza, as);
     } else if (!takeOver) await refuseOtherWriter(run, job.container, volumeJob, stanza);
     await job.container.run(["sh", "-c", `cat > ${passwordsFile}`], await buildPasswordQuery(run, scope));
     const subscribes = isSubscriber(scope);
@@ -325,8 +335,8 @@ async function buildImage(prepared: Prepared, { stack, hosts }: ClusterPlan): Pr
 }
 
 /** Archives the current WAL file of a cluster that is still running, so that its latest commits can be restored too. */
-async function archiveCurrentWal(plan: ClusterPlan): Promise<void> {
-  const container = containerOf(plan, "backup");
+async function archiveCurrentWal(plan: ClusterPlan, service: BackupService): Promise<void> {
+  const container = containerOf(plan, withKind("backup", service));
   const state = (await container.inspect())?.State.Status;
   if (state && state !== "running")
     say(`${container.name} is ${state}: the latest commits may be missing from the WAL archive.`);

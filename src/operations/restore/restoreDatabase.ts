@@ -2,6 +2,7 @@ import pg from "pg";
 import { containerOf } from "../../docker/clusterContainers.ts";
 import type { Container } from "../../docker/container.ts";
 import { findDiskShortages } from "../../docker/diskNeeds.ts";
+import { chooseRepository, type RepositoryName } from "../../features/backups/services.ts";
 import { restoreTemporaryCopy } from "../../features/backups/temporaryCopy.ts";
 import { type ClusterPlan, clientScope } from "../../model/clusterPlan.ts";
 import { paths } from "../../model/paths.ts";
@@ -26,6 +27,7 @@ export interface RestoreDatabaseOptions {
   /** The recovery target. By default, the moment before the database was dropped. */
   readonly to?: string;
   readonly backup?: string;
+  readonly repository?: RepositoryName;
   readonly yes?: boolean;
 }
 
@@ -38,6 +40,7 @@ export async function restoreDatabase(options: RestoreDatabaseOptions): Promise<
   const target = to === undefined ? undefined : parseRecoveryTarget(to);
   const plan = await loadPlan(stack);
   refuseUnsupported(plan, database);
+  const second = options.repository === "second" ? chooseRepository(plan, "second") : undefined;
   await prepare({ docker: "answers", cluster: stack });
   const { exists, container } = await inspectPrimary(plan, database);
   const { rows } = await withConnection(container, (client) => client.query(neededSettings));
@@ -55,7 +58,7 @@ export async function restoreDatabase(options: RestoreDatabaseOptions): Promise<
     return 1;
   }
   const recovery = [...targetOptions(target, backup), ...(target ? [] : [`--before-drop=${database}`])];
-  await using copy = await restoreTemporaryCopy(plan, clientScope(plan), say, recovery);
+  await using copy = await restoreTemporaryCopy(plan, clientScope(plan), say, recovery, second);
   const limit = await startRestoredServer(copy.container, settings, database, target === undefined);
 
   // Read again, because a failover may have happened during the recovery.

@@ -5,10 +5,9 @@ import { provideDataVolume } from "../../cluster/nodes/dataFolder.ts";
 import { engineOf } from "../../docker/clusterContainers.ts";
 import type { Container } from "../../docker/container.ts";
 import { JobContainer } from "../../docker/job.ts";
-import type { BackupsSpec } from "../../features/backups/feature.ts";
 import { renderRepository, renderSecrets } from "../../features/backups/pgbackrest.ts";
+import { type BackupService, namesOf, volumeOf } from "../../features/backups/services.ts";
 import type { ClusterPlan, NodePlan } from "../../model/clusterPlan.ts";
-import { backupsVolume } from "../../model/clusterPlan.ts";
 import type { ClusterSpec } from "../../model/clusterSpec.ts";
 import { paths } from "../../model/paths.ts";
 import { stackLabels } from "../../pulumi/ownership.ts";
@@ -29,8 +28,9 @@ export const restorePaths = { data: `${mountPath}/data`, restored: `${mountPath}
 
 /** What every step of a restore needs. */
 export interface RestoreContext {
-  /** The stack whose backups are restored, and the secrets of its repository. */
+  /** The stack whose backups are restored, the chosen repository, and its secrets. */
   readonly source: ClusterSpec;
+  readonly backups: BackupService;
   readonly secrets: string;
   /** The stack that is restored into. */
   readonly plan: ClusterPlan;
@@ -45,15 +45,15 @@ export interface RestoreContext {
  * network only for S3. If the node is on another host, `transferData` has to move the result there.
  */
 export async function startRestoreJob(restore: RestoreContext, node?: NodePlan): Promise<JobContainer> {
-  const { source, secrets, plan, image } = restore;
-  const { stack, backups } = source;
-  const { folder, s3 } = backups!.repository;
+  const { source, backups, secrets, plan, image } = restore;
+  const { stack } = source;
+  const { folder, s3 } = backups.repository;
   const mode = node === undefined ? "" : ":ro";
   // Data that is restored on another host than the node's needs only a scratch volume.
   const needsTransfer = node && isOnOtherHost(backups, node);
   const dataVolume = needsTransfer ? undefined : node?.keeps.volume;
-  const engine = engineOf(source, s3 && node ? node.host : backups!.host);
-  if (!node) await engine.createVolume({ Name: backupsVolume(stack), Labels: stackLabels(stack) });
+  const engine = engineOf(source, s3 && node ? node.host : backups.host);
+  if (!node) await engine.createVolume({ Name: volumeOf(stack, backups), Labels: stackLabels(stack) });
   else if (!needsTransfer) await provideDataVolume({ engine, stack: plan.stack, image }, node);
   const job = await JobContainer.start(
     {
@@ -65,7 +65,7 @@ export async function startRestoreJob(restore: RestoreContext, node?: NodePlan):
       volumes: {
         ...(dataVolume && { [mountPath]: dataVolume }),
         ...(folder && { [paths.repositoryFolder]: `${folder}${mode}` }),
-        ...(((!folder && !s3) || !node) && { [paths.backups]: `${backupsVolume(stack)}${mode}` }),
+        ...(((!folder && !s3) || !node) && { [paths.backups]: `${volumeOf(stack, backups)}${mode}` }),
       },
     },
     engine,
@@ -73,20 +73,20 @@ export async function startRestoreJob(restore: RestoreContext, node?: NodePlan):
   const write = (path: string, text: string) =>
     job.container.run(["sh", "-c", `umask 077; mkdir -p "$(dirname "$1")"; cat > "$1"`, "sh", path], text);
   const config = "/run/postgresql/pgbackrest";
-  await write(`${config}/pgbackrest.conf`, renderRepository(backups!));
+  await write(`${config}/pgbackrest.conf`, renderRepository(backups));
   for (const folder of ["conf.d", "secrets"]) await write(`${config}/${folder}/secrets.conf`, secrets);
-  if (s3?.ca) await write(`${paths.config}/backup/s3-ca.crt`, s3.ca);
+  if (s3?.ca) await write(`${paths.config}/${namesOf(backups).config}/s3-ca.crt`, s3.ca);
   return job;
 }
 
 /** Whether the repository is on another host than the node. An S3 bucket can be read from every host. */
-const isOnOtherHost = (backups: BackupsSpec | undefined, node: NodePlan) =>
-  backups?.repository.s3 === undefined && backups?.host !== node.host;
+const isOnOtherHost = (backups: BackupService, node: NodePlan) =>
+  backups.repository.s3 === undefined && backups.host !== node.host;
 
 /** Starts a job with the node's data volume if the restore job runs on another host; otherwise returns undefined. */
 export async function startReceiverJob(restore: RestoreContext, node: NodePlan): Promise<JobContainer | undefined> {
-  const { source, plan, image } = restore;
-  if (!isOnOtherHost(source.backups, node)) return undefined;
+  const { backups, plan, image } = restore;
+  if (!isOnOtherHost(backups, node)) return undefined;
   const engine = engineOf(plan, node.host);
   await provideDataVolume({ engine, stack: plan.stack, image }, node);
   return JobContainer.start(
@@ -130,23 +130,27 @@ export async function claimRepository(restore: RestoreContext): Promise<void> {
 }
 
 /** Reads the repository's secrets from the stack config, and renders them for pgBackRest. */
-export async function readRepositorySecrets(prepared: Prepared, { stack, backups }: ClusterSpec): Promise<string> {
+export async function readRepositorySecrets(
+  prepared: Prepared,
+  stack: string,
+  backups: BackupService,
+): Promise<string> {
   const get = async (key: string) =>
     (await capturePulumi(prepared, ["config", "get", key, "--stack", stack])).trimEnd();
   return renderSecrets(
-    backups!.encrypted ? await get("backupPassphrase") : undefined,
-    backups!.repository.s3 ? await get("s3SecretKey") : undefined,
+    backups.encrypted ? await get("backupPassphrase") : undefined,
+    backups.repository.s3 ? await get(namesOf(backups).secretKey) : undefined,
   );
 }
 
 /** Refuses if the folder or bucket still has backups of an earlier stack named `as`: the new stack's backups would mix with them. */
 export async function refuseExistingStanza(
   job: Container,
-  { backups }: ClusterSpec,
+  backups: BackupService,
   stanza: string,
   as: string,
 ): Promise<void> {
-  const { folder, s3 } = backups!.repository;
+  const { folder, s3 } = backups.repository;
   const [info] = JSON.parse(await job.run(["pgbackrest", "info", `--stanza=${stanza}`, "--output=json"]));
   const missingStanza = 1; // always the case in a volume, because each stack has its own
   if (info.status.code === missingStanza) return;

@@ -40,6 +40,8 @@ export async function writeStackFile(spec: ClusterSpec, text: string, as: string
     if (key !== "internalPorts") document.setIn(configPath(key), shifted(external));
   }
   if (spec.internalPorts) document.setIn(configPath("internalPorts"), spec.internalPorts + 20 * steps);
+  // The applications on client hosts belong to the original cluster.
+  if (spec.clientHosts) document.setIn(configPath("hosts"), spec.hosts);
   // Two networks cannot have the same subnet.
   if (spec.subnet) document.deleteIn(configPath("subnet"));
   const hasCronJobs = plan.scopes.some(({ settings }) => /\bpg_cron\b/.test(settings));

@@ -1,4 +1,5 @@
 import { findUnreachableHosts } from "../../docker/clusterContainers.ts";
+import { refuseDrainedHosts } from "../../features/drain/preflight.ts";
 import { containerPlanOf } from "../../model/clusterPlan.ts";
 import type { ClusterSpec } from "../../model/clusterSpec.ts";
 import { planCluster } from "../../plan/planCluster.ts";
@@ -7,6 +8,7 @@ import { Refusal } from "../../util/userError.ts";
 
 /** A host that misses an in-place restore would return with the undone data, and a new stack needs all its hosts. */
 export async function refuseUnreachableHosts(spec: ClusterSpec): Promise<void> {
+  await refuseDrainedHosts(planCluster(spec));
   const unreachable = await findUnreachableHosts(spec);
   if (unreachable.size === 0) return;
   const lines = [

@@ -2,10 +2,13 @@ import type { Guards } from "../../cluster/guard.ts";
 import { allowListGuards } from "../../features/allowList/preflight.ts";
 import { backupGuards } from "../../features/backups/preflight.ts";
 import { databaseGuards } from "../../features/databases/preflight.ts";
+import { drainGuards } from "../../features/drain/preflight.ts";
+import { loggingGuards } from "../../features/logging/preflight.ts";
 import { siteGuards } from "../../features/sites/preflight.ts";
 import { tuningGuards } from "../../features/tuning/preflight.ts";
 import { lossGuards } from "../../reconcile/losses.ts";
 import { clusterGuards, declarationGuards } from "../../reconcile/refusals.ts";
+import { lostHostGuards } from "./lostHosts.ts";
 import { previewGuards } from "./previewGuards.ts";
 import { hostGuards, stateGuards } from "./targetGuards.ts";
 
@@ -18,8 +21,11 @@ export const guards: readonly Guards[] = [
   declarationGuards,
   hostGuards,
   stateGuards,
+  drainGuards,
   allowListGuards,
   tuningGuards,
+  loggingGuards,
+  lostHostGuards,
   siteGuards,
   databaseGuards,
   clusterGuards,

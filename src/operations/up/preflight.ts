@@ -15,6 +15,7 @@ import { imageNameOf } from "../../docker/images.ts";
 import { warnOfUndeclaredNetworks } from "../../docker/network.ts";
 import { warnOfUntestedBackups } from "../../features/backups/preflight.ts";
 import { warnOfInterruptedWork } from "../../features/databases/interruptedWork.ts";
+import { withoutDrainedHosts } from "../../features/drain/runtime.ts";
 import { examine } from "../../health/checks/examine.ts";
 import { gather } from "../../health/gather.ts";
 import type { Change, Changes } from "../../model/change.ts";
@@ -120,7 +121,7 @@ async function readEdit(record: ClusterRecord, context: Context): Promise<Edit> 
 
 async function findFaults({ plan }: ClusterRecord): Promise<readonly Finding[]> {
   await using connections = new Connections();
-  return examine(await gather(plan, connections).evidence).filter(({ ok }) => !ok);
+  return examine(await gather(await withoutDrainedHosts(plan), connections).evidence).filter(({ ok }) => !ok);
 }
 
 function summariseDrift(faults: readonly Finding[], { found }: ClusterRecord) {

@@ -5,12 +5,12 @@ import { editGuard, type Guards, pass, refuseIf } from "../../cluster/guard.ts";
 import { validateSettings } from "../../cluster/nodes/validateSettings.ts";
 import { isFormat0 } from "../../compat/format0.ts";
 import { prepareBindMount } from "../../docker/bindMount.ts";
-import { containerOf } from "../../docker/clusterContainers.ts";
+import { containerOf, findUnreachableHosts } from "../../docker/clusterContainers.ts";
 import type { Container } from "../../docker/container.ts";
 import { withoutNewLibraries } from "../../features/databases/libraries.ts";
 import { isMultiHost } from "../../model/addresses.ts";
 import type { Declared } from "../../model/change.ts";
-import { bindMountsOf } from "../../model/clusterPlan.ts";
+import { bindMountsOf, withClientHosts } from "../../model/clusterPlan.ts";
 import { changesHostsKey } from "../../pulumi/state.ts";
 import { refusePortConflicts } from "../../reconcile/restartContainers.ts";
 import { userMessage } from "../../util/userError.ts";
@@ -20,7 +20,7 @@ export const previewGuards: Guards = {
   edit: [
     editGuard("whether the new parameters and folders are usable", async (context) => {
       if (!context.isPreview) return pass();
-      const unreachable = await context.unreachableHosts;
+      const unreachable = await findUnreachableHosts(context.applied.plan);
       const nodes = context.applied.plan.nodes.filter(({ host }) => !unreachable.has(host));
       for (const { name } of nodes) {
         const container = containerOf(context.applied.plan, name);
@@ -36,7 +36,7 @@ export const previewGuards: Guards = {
         const { resources } = await state;
         // The old containers hold the ports under other names, until `up` removes them.
         if (isFormat0(resources) || changesHostsKey(resources, plan, pulumi?.prefix)) return pass();
-        return refuseIf(await refusePortConflicts(plan).catch(userMessage));
+        return refuseIf(await refusePortConflicts(withClientHosts(plan)).catch(userMessage));
       },
     },
   ],

@@ -11,11 +11,13 @@ import {
 import { isFormat0 } from "../../compat/format0.ts";
 import { findDockerHost } from "../../docker/dockerHost.ts";
 import { checkHosts } from "../../docker/supportedEngine.ts";
-import { isMultiHost } from "../../model/addresses.ts";
+import { allHosts, isMultiHost } from "../../model/addresses.ts";
+import { withClientHosts } from "../../model/clusterPlan.ts";
 import { refuseOtherProject } from "../../pulumi/ownership.ts";
 import { describeRenamedCluster, refuseRenamedStack } from "../../pulumi/renamedStack.ts";
 import { refuseOtherEngine } from "../../pulumi/sameEngine.ts";
 import { changesHostsKey } from "../../pulumi/state.ts";
+import { describeLaterAdoption } from "../../pulumi/stateCopy.ts";
 import {
   describeUnreachableNewHosts,
   excludeHostArgs,
@@ -31,7 +33,7 @@ import { checkMovedNodes } from "./changeHosts.ts";
 const supportedEngines: Guard<TargetContext> = {
   subject: "whether the Docker Engines are supported",
   async check({ spec }) {
-    const warnings = checkHosts(spec.hosts);
+    const warnings = checkHosts(allHosts(spec));
     const verdict = await refuseIfThrows(() => warnings);
     return verdict.result === "pass" ? pass(await warnings) : verdict;
   },
@@ -97,7 +99,7 @@ const newHosts: Guard<TargetContext> = {
   subject: "whether the new hosts are reachable",
   async check({ plan, state, pulumi }) {
     const { resources } = await state;
-    const refusal = await describeUnreachableNewHosts(plan, resources, pulumi?.prefix);
+    const refusal = await describeUnreachableNewHosts(withClientHosts(plan), resources, pulumi?.prefix);
     // Except over ssh, Docker's provider fails without its Engine, even if nothing is to change there.
     const args = pulumi && !refusal ? excludeHostArgs(await findUnreachableProviders(resources)) : [];
     const advice = `A host is unreachable. To update the others: pulumi up ${args.map(shellQuote).join(" ")}`;
@@ -119,6 +121,10 @@ export const stateGuards: Guards = {
   target: [
     renamedStack,
     { subject: "whether Pulumi's state knows the cluster", check: checkUnknownCluster },
+    {
+      subject: "whether another checkout has adopted the cluster",
+      check: async ({ plan, state }) => refuseIf(await describeLaterAdoption(plan, (await state).resources)),
+    },
     { subject: "whether Pulumi's state is up to date", check: checkStaleState },
     renamedCluster,
     newHosts,

@@ -5,6 +5,7 @@ import { certificatesToRenew } from "../../cluster/pki/certificates.ts";
 import { isFormat0 } from "../../compat/format0.ts";
 import { takeOver } from "../../compat/takeOver.ts";
 import { findReachableEngines } from "../../docker/clusterContainers.ts";
+import { skipDrainedHosts } from "../../features/drain/preflight.ts";
 import { examineDeployments } from "../../health/checks/deployment.ts";
 import { renderReport } from "../../health/report.ts";
 import { nameOnHost } from "../../model/addresses.ts";
@@ -36,6 +37,7 @@ import {
   resourceNameOf,
   type StackState,
 } from "../../pulumi/state.ts";
+import { exportResources, saveStateCopy } from "../../pulumi/stateCopy.ts";
 import {
   excludeHostArgs,
   findUnreachableProviders,
@@ -60,6 +62,7 @@ import { UserError } from "../../util/userError.ts";
 import { switchover } from "../switchover.ts";
 import { removeContainers } from "./changeHosts.ts";
 import { askToContinue, type Consent, confirmLosses, confirmTakeOver } from "./confirm.ts";
+import { findLostHosts } from "./lostHosts.ts";
 import { describePostponed } from "./postponed.ts";
 import { checkEdit, checkTarget, errorFor, findRisks, type PreflightResult, readAhead } from "./preflight.ts";
 import { explainUnexpectedReplacements, selectionArgs } from "./replacements.ts";
@@ -107,6 +110,8 @@ interface Run extends Declared {
   /** Unreachable hosts: Pulumi skips those that are still declared, and the others are dropped from its state. */
   readonly skippedHosts: readonly UnreachableHost[];
   readonly removedHosts: readonly UnreachableHost[];
+  /** The names of the drained hosts, which are skipped too. */
+  readonly drained: readonly string[];
   /** Pulumi's state before `pulumi up`. */
   resources: readonly RecordedResource[];
   /** Whether the user has agreed already, so that Pulumi need not ask. */
@@ -121,7 +126,7 @@ async function prepareRun({ rest = [], recreateLost, replacePool, ...consent }: 
   const spec = await loadSpecFromFile(projectDir, stack);
   const plan = planCluster(spec);
   const prepared = await prepare({ pulumi: true, docker: "install", baseImage: true, stack });
-  const state = await readStackState(prepared, stack);
+  const [state, drained] = await Promise.all([readStackState(prepared, stack), skipDrainedHosts(plan)]);
   const [{ objection, warnings }, engines, unreachable] = await Promise.all([
     checkTarget(deploymentOf({ spec, plan, consent }, state)),
     findReachableEngines(plan),
@@ -132,11 +137,10 @@ async function prepareRun({ rest = [], recreateLost, replacePool, ...consent }: 
   const foreignContainers = (await findForeignContainers(plan, state)).map(({ container }) => container);
   const recoveryArgs = await recoverInterrupted(prepared, stack, engines, foreignContainers);
   const { resources } = await readStackState(prepared, stack);
-  const { skippedHosts = [], removedHosts = [] } = Object.groupBy(unreachable, ({ provider }) =>
-    plan.hosts.some((host) => nameOnHost("host", host) === provider) ? "skippedHosts" : "removedHosts",
-  );
+  const removedHosts = await findLostHosts(plan, unreachable);
+  const skippedHosts = unreachable.filter((host) => !removedHosts.includes(host));
   const request = { stack, spec, plan, consent, mayRecreate, variables, extraArgs: rest };
-  const found = { engines, recoveryArgs, foreignContainers, skippedHosts, removedHosts, resources };
+  const found = { drained, engines, recoveryArgs, foreignContainers, skippedHosts, removedHosts, resources };
   return { ...request, ...found, prepared, confirmed: Boolean(consent.yes) };
 }
 
@@ -193,7 +197,9 @@ async function restartAndCheckUnchanged(run: Run): Promise<AppliedCluster | unde
 /** Whether each reachable host is known to have intact, current config files. Only Pulumi's hooks can write them. */
 async function hasCurrentFiles({ plan, skippedHosts }: Run): Promise<boolean> {
   const deployments = await readDeployments(plan);
-  const unread = Object.values(deployments).filter((each) => "noAnswer" in each);
+  const ofClients = Object.values(await readDeployments({ ...plan, containers: plan.clientContainers ?? [] }));
+  if (ofClients.some((each) => "damaged" in each && each.damaged.length > 0)) return false;
+  const unread = [...Object.values(deployments), ...ofClients].filter((each) => "noAnswer" in each);
   return unread.length <= skippedHosts.length && examineDeployments({ plan, containers: {}, deployments }).length === 0;
 }
 
@@ -208,8 +214,9 @@ async function finishWithoutPulumi(run: Run, applied: AppliedCluster): Promise<n
 /** Asks Pulumi what it will do to the existing containers. Only its Docker provider knows. */
 async function previewSteps(run: Run): Promise<readonly PreviewStep[]> {
   const { prepared, stack, resources, skippedHosts, removedHosts, extraArgs, variables } = run;
-  if (!resources.some(({ type }) => type.endsWith(":Container"))) return [];
-  const args = [...excludeHostArgs([...skippedHosts, ...removedHosts]), ...selectionArgs(extraArgs)];
+  // Pulumi cannot plan until lost hosts are removed from its state, which needs the user's consent.
+  if (removedHosts.length > 0 || !resources.some(({ type }) => type.endsWith(":Container"))) return [];
+  const args = [...excludeHostArgs(skippedHosts), ...selectionArgs(extraArgs)];
   return readPreviewSteps(prepared, stack, args, { ...variables, [preflightDrift]: "" });
 }
 
@@ -286,8 +293,12 @@ async function runPulumiUp(run: Run, driftSummary: string): Promise<number> {
   const args = ["up", "--stack", stack, ...yesArgs, ...recoveryArgs, ...renewArgs, ...skipArgs, ...extraArgs];
   const recordedBefore = readLastRecordTime(stack);
   const code = await runPulumi(prepared, args, { ...run.variables, [preflightDrift]: driftSummary });
+  if (code !== 0) await diagnoseSecretsFailure(prepared, stack);
+  // Also after a failure: the cluster may have new passwords or certificates by then.
+  await exportResources(stack, prepared.project)
+    .then((state) => saveStateCopy(run.plan, stack, state))
+    .catch(({ message }) => say(`Warning: the state was not saved for \`adopt\`: ${message}`));
   if (code === 0) return 0;
-  await diagnoseSecretsFailure(prepared, stack);
   // The post-deploy hook writes the record once it has applied everything, whatever the verification finds.
   if (skippedHosts.length > 0) reportPostponed(run, readLastRecordTime(stack) !== recordedBefore);
   else if (findPostDeployHook(resources))
@@ -295,9 +306,9 @@ async function runPulumiUp(run: Run, driftSummary: string): Promise<number> {
   return code;
 }
 
-function reportPostponed({ plan, skippedHosts }: Run, isApplied: boolean): void {
+function reportPostponed({ plan, skippedHosts, drained }: Run, isApplied: boolean): void {
   const down = plan.hosts.filter((host) => skippedHosts.some(({ provider }) => provider === nameOnHost("host", host)));
-  const names = down.map(({ name }) => name!);
+  const names = down.map(({ name }) => name!).filter((name) => !drained.includes(name));
   if (names.length > 0) say(describePostponed(plan, names, isApplied));
 }
 
@@ -305,7 +316,7 @@ async function finishAfterPulumi(run: Run): Promise<number> {
   const { prepared, stack, spec, plan, resources, extraArgs } = run;
   await pruneEtcdMembers(plan);
   const after = (await readStackState(prepared, stack)).resources;
-  if (extraArgs.length === 0) saveInputHash(stack, hashInputs(spec, after));
+  if (extraArgs.length + run.skippedHosts.length === 0) saveInputHash(stack, hashInputs(spec, after));
   // Pulumi runs the post-deploy hook only after an edit or drift, but every `up` has to verify the cluster.
   const hookBefore = findPostDeployHook(resources);
   const hookHasRun = hookBefore === undefined || hookBefore.modified !== findPostDeployHook(after)?.modified;

@@ -1,5 +1,5 @@
 import pg from "pg";
-import { upgradeCopyRole, upgradeRole } from "../../cluster/config/patroni.ts";
+import { clientPoolerName, upgradeCopyRole, upgradeRole } from "../../cluster/config/patroni.ts";
 import { closeToClients, setUpgradeState } from "../../cluster/upgradeState.ts";
 import { Shell } from "../../docker/shell.ts";
 import type { Side } from "../../features/upgrade/sides.ts";
@@ -16,7 +16,7 @@ const fromClients = `from pg_stat_activity left join pg_stat_ssl using (pid)
 const isPooled = ({ plan: { pooling } }: Side) =>
   pooling?.mode === "session"
     ? "false"
-    : `client_dn = '/CN=node' and usename <> all (array[${(pooling?.sessionRoles ?? []).map(pg.escapeLiteral)}]::name[])`;
+    : `client_dn in ('/CN=node', '/CN=${clientPoolerName}') and usename <> all (array[${(pooling?.sessionRoles ?? []).map(pg.escapeLiteral)}]::name[])`;
 
 const findSessions = (side: Side, condition: string) =>
   side.rows<Blocker>(blockersQuery(`array(select pid ${fromClients} and ${condition})`));

@@ -1,7 +1,9 @@
 import { dataVolumes } from "../../cluster/nodes/volumes.ts";
 import { containerOf, findReachableEngines } from "../../docker/clusterContainers.ts";
 import { describeError } from "../../docker/describeError.ts";
+import { refuseDrainedHosts } from "../../features/drain/preflight.ts";
 import { upgradeCommand } from "../../features/upgrade/sides.ts";
+import { repositoryContainers } from "../../model/clusterPlan.ts";
 import { versionOf } from "../../model/postgres/versions.ts";
 import {
   specFromText,
@@ -89,6 +91,7 @@ async function addNodes({ stack, rehearsal }: UpgradeOptions, version: number): 
   const exitCode = await applyStackFile(stack);
   if (exitCode !== 0) return exitCode;
   const declared = readStack(stack);
+  await refuseDrainedHosts(declared.plan);
   const volumes = await Promise.all(
     (await findReachableEngines(declared.plan)).map((engine) => dataVolumes(declared.plan, engine)),
   );
@@ -164,8 +167,8 @@ async function removeNodes(stack: string): Promise<number> {
   // The upgrade drill recognizes this line by "Their data", and the pause by "Writes paused".
   say(`Their data volumes are kept. To delete them: ${removals.join("; ")}`);
   if (!plan.backups) return 0;
-  const forget = scopes.map(
-    ({ stanza }) => `${containerOf(plan, "backup").dockerCommand("exec")} backup forget ${stanza}`,
+  const forget = repositoryContainers(plan).flatMap((name) =>
+    scopes.map(({ stanza }) => `${containerOf(plan, name).dockerCommand("exec")} backup forget ${stanza}`),
   );
   say(
     `Their backups are kept too, for \`restore --postgres ${other}\`. To delete them after the ${plan.backups.days}-day retention period: ${forget.join("; ")}`,

@@ -1,5 +1,5 @@
 import { howToMoveData } from "../../cluster/nodes/dataFolder.ts";
-import { findHost, isMultiHost } from "../../model/addresses.ts";
+import { allHosts, findHost, isMultiHost, publishAddressesOf } from "../../model/addresses.ts";
 import { buildArgsOf } from "../../model/buildArgs.ts";
 import { type Change, change, difference, markAccessLoss } from "../../model/change.ts";
 import { type ClusterSpec, projectName } from "../../model/clusterSpec.ts";
@@ -83,6 +83,24 @@ function hostChanges({ hosts: old, ...was }: ClusterSpec, { hosts, ...is }: Clus
   ];
 }
 
+function clientHostChanges(old: ClusterSpec, spec: ClusterSpec): readonly Change[] {
+  const list = ({ clientHosts }: ClusterSpec) =>
+    clientHosts?.map(({ name, address }) => `${name} (${address})`).join(", ");
+  const edit = difference("client hosts", list(old), list(spec));
+  const removed = old.clientHosts?.find(({ name }) => !findHost(allHosts(spec), name));
+  const converted = allHosts(spec)
+    .filter(({ name, docker, role }) =>
+      allHosts(old).some((each) => (each.name === name || each.docker === docker) && each.role !== role),
+    )
+    .map(({ name }) => `host ${name} changes its role`);
+  return [
+    ...change("refused", converted, [], "remove the host with one `up`, delete its volumes, and add it with the next"),
+    ...(removed
+      ? markAccessLoss(change("reload", edit, [], `applications on ${removed.name} can no longer connect to 127.0.0.1`))
+      : change("reload", edit)),
+  ];
+}
+
 /** The changes to the keys that apply to the whole cluster, except for `parameters` and the keys of features. */
 export function clusterChanges(old: ClusterSpec, spec: ClusterSpec): readonly Change[] {
   const synchronous =
@@ -106,6 +124,7 @@ export function clusterChanges(old: ClusterSpec, spec: ClusterSpec): readonly Ch
   );
   return [
     ...hostChanges(old, spec),
+    ...clientHostChanges(old, spec),
     ...change("reload", difference("dnsName", old.dnsName, spec.dnsName)),
     ...change("network", subnet),
     ...change("refused", difference("postgres", versionOf(old), versionOf(spec)), [], versionChangeWarning),
@@ -169,7 +188,7 @@ function endpointChanges(old: ClusterSpec, spec: ClusterSpec): readonly Change[]
     ...difference("readOnlyPort", old.readOnlyPort, spec.readOnlyPort),
     ...subscribers,
   ];
-  const [was, is] = [old.publishAddress, spec.publishAddress];
+  const [was, is] = publishAddressesOf(old, spec);
   const opened =
     isLoopback(was) &&
     !isLoopback(is) &&

@@ -1,18 +1,18 @@
-import { clientHost, describeAllowedHosts, maxNodesPerHost } from "../../model/addresses.ts";
+import { clientHost, describeAllowedHosts, type Hosts, maxNodesPerHost } from "../../model/addresses.ts";
 import { type HostSpec, type NodeSpec, nodesWithClusterVersion } from "../../model/clusterSpec.ts";
 import type { Section } from "../../model/keys/section.ts";
 import { sitesOf } from "../../model/sites.ts";
 import type { keys } from "./keys.ts";
 
 /** Reads `hosts`. Without that key, returns one unnamed host for the current Docker Engine. */
-export function readHosts(root: Section<typeof keys>, publishAddress: string): readonly HostSpec[] {
-  if (root.get("hosts") === undefined) return [{ address: clientHost(publishAddress) }];
+export function readHosts(root: Section<typeof keys>, publishAddress: string): Hosts {
+  if (root.get("hosts") === undefined) return { hosts: [{ address: clientHost(publishAddress) }] };
   const sections = root.sections(
     "hosts",
     "a list of hosts, each { name: a, address: 10.0.0.11, docker: ssh://root@10.0.0.11 }",
   );
   const hasSites = sections.some((section) => section.get("site") !== undefined);
-  const hosts = sections.map((section): HostSpec => {
+  const all = sections.map((section): HostSpec => {
     for (const key of ["name", "address", "docker"] as const) {
       const first = sections.find((each) => each.get(key) === section.get(key));
       if (first === section || section.get(key) === undefined) continue;
@@ -23,9 +23,18 @@ export function readHosts(root: Section<typeof keys>, publishAddress: string): r
       address: section.required("address", ""),
       docker: section.required("docker", ""),
       ...(hasSites && { site: section.required("site", "") }),
+      ...(section.read("role") === "client" && { role: "client" }),
     };
   });
-  if (hasSites) refuseInvalidSites(root, hosts);
+  const { hosts = [], clientHosts } = Object.groupBy(all, ({ role }) => (role ? "clientHosts" : "hosts"));
+  for (const [index, { site }] of all.entries()) {
+    if (!site || sitesOf({ hosts }).includes(site)) continue;
+    sections[index]!.refuse("site", "has no database host", sitesOf({ hosts }).join(", "));
+  }
+  if (clientHosts && hosts.length < (hasSites ? 1 : 2)) {
+    const allowed = "three or more; or one, if it and the client hosts have the same `site`";
+    root.refuse("hosts", "has too few database hosts", allowed);
+  } else if (hasSites) refuseInvalidSites(root, hosts);
   else if (hosts.length === 1) {
     root.refuse("hosts", "has only one", "three or more", "remove `hosts`, and set DOCKER_HOST");
   } else if (hosts.length === 2) {
@@ -33,10 +42,10 @@ export function readHosts(root: Section<typeof keys>, publishAddress: string): r
       "hosts",
       "has only two: in a network partition, neither would have a majority",
       "three or more",
-      "add a small third host without a node, as an arbiter; or give each host a `site` of its own",
+      "replace a lost host in the same edit, or add a small third host without a node; or give each host a `site` of its own",
     );
   }
-  return hosts;
+  return { hosts, ...(clientHosts && { clientHosts }) };
 }
 
 function refuseInvalidSites(root: Section<typeof keys>, hosts: readonly HostSpec[]): void {
@@ -54,7 +63,11 @@ function refuseInvalidSites(root: Section<typeof keys>, hosts: readonly HostSpec
 export function readHost(section: Section<typeof keys.nodes.keys>, hosts: readonly HostSpec[]): Pick<NodeSpec, "host"> {
   const host = section.get("host");
   if (hosts.some(({ name }) => name === host)) return typeof host === "string" ? { host } : {};
-  section.refuse("host", host === undefined ? "is missing" : "is not among `hosts`", describeAllowedHosts(hosts));
+  section.refuse(
+    "host",
+    host === undefined ? "is missing" : "is not among the database `hosts`",
+    describeAllowedHosts(hosts),
+  );
   return {};
 }
 

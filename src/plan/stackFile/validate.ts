@@ -2,6 +2,7 @@ import * as v from "valibot";
 import { deriveShmSize } from "../../features/tuning/derive.ts";
 import { tune } from "../../features/tuning/tune.ts";
 import { isMultiHost } from "../../model/addresses.ts";
+import { allContainers } from "../../model/clusterPlan.ts";
 import {
   type ClusterSpec,
   type Mode,
@@ -61,7 +62,7 @@ export function validateSpec(
   const derivesShmSize = tuning === "auto" && limits.get("shmSize") === undefined;
   const resources = readResources(limits, derivesShmSize);
   const address = root.read("publishAddress");
-  const hosts = readHosts(root, address);
+  const { hosts, clientHosts } = readHosts(root, address);
   const version = root.read("postgres");
   const nodes = readNodes(root, { stack, mode, resources, derivesShmSize, hosts, version });
   for (const key of secretKeys) {
@@ -79,7 +80,7 @@ export function validateSpec(
     nodes,
     hosts,
     ...(isMultiHost({ hosts }) && { internalPorts: root.read("internalPorts") }),
-    ...defined({ dnsName: root.read("dnsName") }),
+    ...defined({ clientHosts, dnsName: root.read("dnsName") }),
     ...(mode === "quorum" && { synchronous: readSynchronous(root, nodesWithClusterVersion(nodes).length) }),
     parameters: readParameters(root, { mode, isNodeOverride: false, postgres: version }),
     restart: root.read("restart"),
@@ -252,7 +253,7 @@ function readSynchronous(root: Root, nodes: number): SynchronousSpec {
 
 /** Refuses a node that is named like another container, and a port that is published twice on one host. */
 function refuseCollisions(faults: Faults, spec: ClusterSpec): void {
-  const { containers } = planCluster(spec);
+  const containers = allContainers(planCluster(spec));
   for (const [index, { name }] of spec.nodes.entries()) {
     if (containers.filter((each) => each.name === name).length === 1) continue;
     const problem = "is the name of another container that this cluster has";
@@ -293,6 +294,10 @@ function readRotation(root: Root): RotationSpec {
 function readCertificates(root: Root): ClusterSpec["certificates"] {
   const given = root.section("certificates");
   const days = given.read("days");
+  if (days === undefined) {
+    const caDays = given.read("caDays");
+    return { days: caDays, caDays };
+  }
   // A certificate may be signed when only a third of the CA's validity is left, and must not outlive the CA.
   const caDays = wholeNumber(3 * days, 36_500, `a whole number from 3 × \`days\` (${3 * days}) to 36500`);
   return { days, caDays: given.readOr("caDays", Math.max(3650, 3 * days), caDays) };

@@ -124,7 +124,7 @@ async function withClockMovedBy(seconds: number, verb: string, ...options: reado
   }
 }
 
-const year = 365 * 86_400;
+const lifetime = 3650 * 86_400;
 
 test("a certificate that is not valid yet, because of clock skew, does not replace a valid one", async () => {
   const { exitCode, stdout, stderr } = await withClockMovedBy(600, "rotate", "--certificates");
@@ -138,7 +138,7 @@ test("a certificate that is not valid yet, because of clock skew, does not repla
 
 test("the remedy for an expired certificate renews it", async () => {
   const left = 180; // enough to roll it out
-  await withClockMovedBy(left - year, "rotate", "--certificates");
+  await withClockMovedBy(left - lifetime, "rotate", "--certificates");
   const isDown = async () => (await cluster.try("status")).stdout.includes("the certificate has expired") || undefined;
   await until(isDown, {
     timeout: 2 * left * 1_000,

@@ -61,3 +61,12 @@ test("on a new machine, the printed commands restore a program's cluster from it
   await folder.shell(up);
   expect(await sql("table orders")).toBe("42");
 });
+
+test("after the loss of state and passphrase, the printed command adopts a program's cluster", async () => {
+  const url = await folder.shell(command("url"));
+  await folder.shell(`rm -r .pulumi-state .postgres-cluster Pulumi.${name}.yaml; ${pulumi("stack init")}`);
+  await folder.shell(/its CA: (.*)/.exec(await folder.refusal(up))![1]!);
+  expect(await folder.shell(command("url"))).toBe(url);
+  expect(await folder.shell(`cat .postgres-cluster/${name}-orders/secrets.json`)).toContain("only in the program");
+  await folder.shell(pulumi("preview --expect-no-changes"));
+});

@@ -5,6 +5,7 @@ import unittest
 from unittest import mock
 
 with mock.patch.dict(sys.modules, psycopg2=mock.MagicMock(), yaml=mock.MagicMock()):  # which only the image has
+    import ownership
     from ownership import OWNER_TIMEOUT, is_free, is_replaced
 
 
@@ -43,3 +44,17 @@ class Owner(unittest.TestCase):
 
 if __name__ == "__main__":
     unittest.main()
+
+
+class Partners(unittest.TestCase):
+    def claim(self, marker: dict, own: str, certificate: str) -> tuple[bool, dict]:
+        with mock.patch.multiple(ownership, has_standby=lambda: True, read_text=lambda _: certificate):
+            return ownership.shared_ownership(marker, own)
+
+    def test_only_containers_that_have_had_the_same_certificate_share_a_repository(self) -> None:
+        _, marker = self.claim({}, "main", "first")
+        self.assertFalse(self.claim(marker, "stranger", "other")[0])
+        is_partner, marker = self.claim(marker, "standby", "first")
+        self.assertTrue(is_partner)
+        _, marker = self.claim(marker, "main", "rotated")
+        self.assertTrue(self.claim(marker, "standby", "first")[0])

@@ -45,7 +45,7 @@ test("every omitted key has a default", () => {
     parameters: {},
     restart: "unless-stopped",
     rotation: { passwords: 1, certificates: 1, ca: 1, retiredCa: 0 },
-    certificates: { days: 365, caDays: 3650 },
+    certificates: { days: 3650, caDays: 3650 },
     databases: [],
     roles: [],
     slots: [],

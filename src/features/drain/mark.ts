@@ -1,0 +1,93 @@
+import { containerOf, findUnreachableHosts } from "../../docker/clusterContainers.ts";
+import { ignoreNotRunning } from "../../docker/container.ts";
+import { JobContainer } from "../../docker/job.ts";
+import { Shell } from "../../docker/shell.ts";
+import { findHost, isMultiHost } from "../../model/addresses.ts";
+import { type ClusterPlan, containersWithRole } from "../../model/clusterPlan.ts";
+import { paths } from "../../model/paths.ts";
+import { UserError } from "../../util/userError.ts";
+
+/** The drained hosts. Each database host has a copy beside its config files, where the containers read it: see ADR 0097. */
+export interface DrainMark {
+  /** The copy with the highest revision counts. */
+  readonly revision: number;
+  readonly hosts: readonly DrainedHost[];
+}
+
+export interface DrainedHost {
+  readonly name: string;
+  readonly address: string;
+  /** In milliseconds since the epoch. */
+  readonly since: number;
+  readonly containers: readonly string[];
+}
+
+export const drainMarkFile = "drained.json";
+const file = `${paths.config}/${drainMarkFile}`;
+const noMark: DrainMark = { revision: 0, hosts: [] };
+
+async function readCopy(plan: ClusterPlan, arbiter: string): Promise<DrainMark | undefined> {
+  const read = Shell.in(containerOf(plan, arbiter)).run(`[ ! -e ${file} ] || cat ${file}`);
+  const result = await read.catch(ignoreNotRunning);
+  if (result?.exitCode !== 0) return undefined;
+  return result.stdout ? JSON.parse(result.stdout) : noMark;
+}
+
+/** Waits only for a majority of the hosts, or for all that are not drained. Leaves out a host that was removed or replaced. */
+export async function readDrainMark(plan: ClusterPlan): Promise<DrainMark> {
+  if (!isMultiHost(plan)) return noMark;
+  const pending = new Set(containersWithRole(plan, "arbiter"));
+  const { promise: enough, resolve } = Promise.withResolvers<void>();
+  let [newest, answers] = [noMark, 0];
+  const reads = [...pending].map(async (arbiter) => {
+    const copy = await readCopy(plan, arbiter.name);
+    pending.delete(arbiter);
+    if (copy) answers++;
+    if (copy && copy.revision > newest.revision) newest = copy;
+    if (2 * answers > plan.hosts.length || [...pending].every(({ host }) => findHost(newest.hosts, host))) resolve();
+  });
+  await Promise.race([enough, Promise.all(reads)]);
+  return {
+    ...newest,
+    hosts: newest.hosts.filter(({ name, address }) => findHost(plan.hosts, name)?.address === address),
+  };
+}
+
+const conflictExitCode = 3;
+const writeScript = `exec 9< ${paths.config} && flock 9 || exit
+[ "0$(grep -oPs '"revision":\\K\\d+' ${file})" -lt "$1" ] || exit ${conflictExitCode}
+printf %s "$2" > ${file}.new && sync ${file}.new && mv ${file}.new ${file} && sync ${paths.config}`;
+
+/** Replaces `previous` on all reachable hosts. Of two commands that have read the same mark, one fails at the first host. */
+export async function writeDrainMark(
+  plan: ClusterPlan,
+  previous: DrainMark,
+  hosts: readonly DrainedHost[],
+): Promise<void> {
+  const unreachable = await findUnreachableHosts(plan);
+  for (const { name, host } of containersWithRole(plan, "arbiter"))
+    if (!unreachable.has(host)) await writeCopy(plan, name, { revision: previous.revision + 1, hosts });
+}
+
+async function writeCopy(plan: ClusterPlan, name: string, mark: DrainMark): Promise<void> {
+  const arbiter = containerOf(plan, name);
+  const image = (await arbiter.inspect())?.Image;
+  if (!image) return; // the `up` that creates the container writes its copy
+  const volumes = { [paths.config]: plan.configVolume };
+  await using job = await JobContainer.start({ stack: plan.stack, purpose: "drain", image, volumes }, arbiter.engine);
+  const result = await Shell.in(job.container).run(writeScript, `${mark.revision}`, JSON.stringify(mark));
+  if (result.exitCode === conflictExitCode)
+    throw new UserError("Another `drain` or `undrain` has run meanwhile. Run this command again.");
+  job.container.stdoutOrThrow(["printf"], result);
+}
+
+/** For `up`: updates the copies on hosts that are new or were down, and drops the hosts that are no longer declared. */
+export async function reconcileDrainMark(plan: ClusterPlan): Promise<void> {
+  const mark = await readDrainMark(plan);
+  if (mark.revision === 0) return;
+  const unreachable = await findUnreachableHosts(plan);
+  const arbiters = containersWithRole(plan, "arbiter").filter(({ host }) => !unreachable.has(host));
+  const copies = await Promise.all(arbiters.map(({ name }) => readCopy(plan, name)));
+  if (copies.some((copy) => copy && JSON.stringify(copy) !== JSON.stringify(mark)))
+    await writeDrainMark(plan, mark, mark.hosts);
+}

@@ -1,0 +1,36 @@
+"""Chooses through which of two backup containers a node reaches the bucket (ADR 0099)."""
+
+import contextlib
+import os
+import signal
+
+from pgbackrest import read_sections
+from programs import processes_with
+from reachable_servers import answers
+
+MAIN, STANDBY = (f"/etc/postgres-cluster/archive/{name}.conf" for name in ("pgbackrest", "standby"))
+PING_TIMEOUT = 3  # seconds
+
+
+def has_standby() -> bool:
+    return os.path.exists(STANDBY)
+
+
+def switch_repository_host(is_only_slow: bool) -> None:
+    """After a failure to archive. `is_only_slow`: pgBackRest has reported no error, and may still be sending."""
+    link = f"{os.environ['PGBACKREST_CONFIG_PATH']}/pgbackrest.conf"
+    other = STANDBY if os.readlink(link) == MAIN else MAIN
+    if not os.path.exists(other):
+        return
+    if is_only_slow and os.path.exists(link):
+        options = read_sections()["global"].items()
+        if answers({name.removeprefix("repo1-"): value for name, value in options}, PING_TIMEOUT):
+            return
+    draft = f"{link}.{os.getpid()}"
+    os.symlink(other, draft)
+    os.replace(draft, link)
+    print(f"archiving through the {'standby' if other == STANDBY else 'main'} backup container from now on")
+    # These would wait for a dead host for minutes, and hold pgBackRest's lock.
+    for pid in processes_with("archive-push:async") + processes_with("archive-push:local"):
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, signal.SIGKILL)
