@@ -53,6 +53,15 @@ const injectors: Readonly<Record<FaultKind, Inject>> = {
     hosts.kill(host);
     return () => hosts.boot(host);
   },
+  async "kill client host"({ hosts }) {
+    hosts.kill(4);
+    return () => hosts.boot(4);
+  },
+  async drain({ cluster }, host) {
+    // Like a switchover, both commands may fail because of the other faults. `undrain` starts the containers even then.
+    await cluster.try("drain", "--host", `h${host}`);
+    return () => cluster.try("undrain", "--host", `h${host}`);
+  },
   async switchover({ cluster }) {
     // The command may refuse or fail because of the other faults. It must end, and lose nothing.
     const ended = cluster.try("switchover");

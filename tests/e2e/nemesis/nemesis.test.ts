@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { ClusterOnHosts } from "../../support/clusterOnHosts.ts";
 import { startClients } from "./clients.ts";
 import { inject } from "./inject.ts";
-import { longPartition, type Round, scheduleOf } from "./schedule.ts";
+import { longPartition, maintenance, type Round, scheduleOf } from "./schedule.ts";
 import type { Answers } from "./workload.ts";
 
 /**
@@ -15,7 +15,7 @@ const poolPort = 5444;
 
 let spread: ClusterOnHosts;
 beforeAll(async () => {
-  spread = await ClusterOnHosts.start(3, 3, { pooling: { port: poolPort } });
+  spread = await ClusterOnHosts.startWithClient({ pooling: { port: poolPort } });
 });
 afterAll(() => spread?.[Symbol.asyncDispose]());
 
@@ -49,7 +49,7 @@ async function run(rounds: readonly Round[]): Promise<Answers["check"] & { reado
 test("with quorum commit, no fault loses an acknowledged transaction or lets two primaries acknowledge", {
   timeout: (10 + faults) * 60_000,
 }, async () => {
-  const { violations, counts, injected } = await run([longPartition, ...scheduleOf(seed, faults)]);
+  const { violations, counts, injected } = await run([longPartition, maintenance, ...scheduleOf(seed, faults)]);
   expect(violations, `to repeat this schedule: TEST_SEED=${seed} TEST_FAULTS=${faults}`).toEqual({});
   // A run in which nothing happened would have no violation either.
   expect(injected).toBeGreaterThan(faults * 0.9);

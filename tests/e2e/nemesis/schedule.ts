@@ -1,11 +1,22 @@
 import fc from "fast-check";
 
 /** Each affects one node, or its host's Docker Engine. A host has one of these at a time. */
-const processFaults = ["kill container", "kill postmaster", "pause container", "pause etcd", "power loss"] as const;
+const processFaults = [
+  "kill container",
+  "kill postmaster",
+  "pause container",
+  "pause etcd",
+  "power loss",
+  "drain",
+] as const;
 /** Between the hosts. Clients still reach all of them, and so both sides of a partition. */
 const networkFaults = ["isolate", "drop outgoing", "drop incoming", "cut one link"] as const;
 
-export type FaultKind = (typeof processFaults)[number] | (typeof networkFaults)[number] | "switchover";
+export type FaultKind =
+  | (typeof processFaults)[number]
+  | (typeof networkFaults)[number]
+  | "switchover"
+  | "kill client host";
 
 export interface Fault {
   readonly kind: FaultKind;
@@ -28,6 +39,15 @@ export const longPartition: Round = {
   awaitsRejoin: true,
 };
 
+/** The primary's host is drained while the client host is down. In a random round, `drain` often refuses. */
+export const maintenance: Round = {
+  faults: [
+    { kind: "kill client host", target: 0, start: 0, seconds: 20 },
+    { kind: "drain", target: 0, start: 1, seconds: 3 },
+  ],
+  awaitsRejoin: true,
+};
+
 /** Rounds of two to four overlapping faults, at least `count` in all. The same seed gives the same rounds. */
 export function scheduleOf(seed: number, count: number): Round[] {
   const numbers = fc.sample(fc.noBias(fc.nat(999_999)), { seed, numRuns: 50 * (count + 4) }).values();
@@ -36,12 +56,16 @@ export function scheduleOf(seed: number, count: number): Round[] {
   const upTo = (most: number) => Math.round(5 + random() * (most * 10 - 5)) / 10;
   /** What two faults of a round can't share. */
   const claim = ({ kind, target }: Fault) =>
-    kind === "switchover" ? kind : networkFaults.some((each) => each === kind) ? "network" : target;
+    kind === "switchover" || kind === "kill client host"
+      ? kind
+      : networkFaults.some((each) => each === kind)
+        ? "network"
+        : target;
   const rounds: Round[] = [];
   for (let total = 0; total < count; total += rounds.at(-1)!.faults.length) {
     const faults: Fault[] = [];
     for (const size = oneOf([2, 3, 3, 4]); faults.length < size; ) {
-      const kind = oneOf([...processFaults, ...networkFaults, "switchover"] as const);
+      const kind = oneOf([...processFaults, ...networkFaults, "switchover", "kill client host"] as const);
       // Around the 2 s after which standbys disconnect from their primary; beyond an election; now and then beyond the lease.
       const fault = {
         kind,
