@@ -17,6 +17,7 @@ import { blockedReplayContestants } from "./blockedReplay.ts";
 import { HandMadeCluster, type ReferenceCluster } from "./byHand.ts";
 import { hostContestants } from "./hosts.ts";
 import { importContestants } from "./import.ts";
+import { maintenanceBenchmark } from "./maintenance.ts";
 import { poolContestants } from "./pool.ts";
 import { releaseBenchmark, releaseHostBenchmark } from "./release.ts";
 import { type Benchmark, measureSeconds, type Run } from "./run.ts";
@@ -113,6 +114,7 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
       ];
     },
   },
+  maintenance: maintenanceBenchmark,
   recovery: recoveryBenchmark,
   "large-archive": largeArchiveBenchmark,
   status: statusBenchmark,
