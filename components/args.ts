@@ -42,9 +42,11 @@ export interface ClusterArgs {
     /** The name by which other keys, such as `nodes[].host`, refer to this host. Allowed: lower-case letters, digits and hyphens, up to 20 characters. */
     readonly name: string;
     /** The IP address at which the other hosts and the clients reach this host. Allowed: an IPv4 address of the host: 10.0.0.11. */
-    readonly address: string;
+    readonly address: pulumi.Input<string>;
     /** The address of the host's Docker Engine. Allowed: an ssh://, tcp:// or unix:// URL, as in DOCKER_HOST: ssh://root@10.0.0.11. */
-    readonly docker: string;
+    readonly docker: pulumi.Input<string>;
+    /** The public key of the host's ssh server, for an ssh:// address in `docker`. No other key is accepted. Needs OpenSSH 8.5 or newer. Allowed: the content of /etc/ssh/ssh_host_ed25519_key.pub: ssh-ed25519 AAAAC3Nz…. Default: your `known_hosts`. */
+    readonly hostKey?: pulumi.Input<string>;
     /** The host's site, such as a data centre. Of two sites, one replicates asynchronously from the other. See docs/how-to/disaster-recovery.md. Allowed: lower-case letters, digits and hyphens, up to 20 characters. Default: all hosts are one site. */
     readonly site?: string;
     /** A `client` host runs only the proxy and the pooler, on 127.0.0.1, for its applications. It has no data and no vote. See docs/how-to/multiple-hosts.md#client-hosts. Allowed: database, client. Default: `database`. */
@@ -53,13 +55,13 @@ export interface ClusterArgs {
   /** The first of 20 consecutive ports that `hosts` use for traffic among themselves. Stacks that share hosts need separate ranges. Allowed: a whole number from 1024 to 65515. Default: `7400`. */
   readonly internalPorts?: number;
   /** The DNS name that clients on other machines connect to. It is added to the cluster's certificate; you create the DNS record yourself. With `hosts`, the name must resolve to the addresses of all hosts, and is used in the connection strings. Allowed: a full DNS name: db.example.com. */
-  readonly dnsName?: string;
+  readonly dnsName?: pulumi.Input<string>;
   /** The host port for reads and writes. It always routes to the current primary; in mode logical, to the publisher. Allowed: a whole number from 1 to 65535. Default: `5440`. */
   readonly port?: number;
   /** The host port for read-only connections. It routes to any healthy standby. Allowed: a whole number from 1 to 65535. Default: `port` + 1. */
   readonly readOnlyPort?: number;
   /** The host address on which `port` and `readOnlyPort` are published. `0.0.0.0` opens them to every network, and Docker bypasses host firewalls such as ufw. Allowed: an address of the host: 127.0.0.1 for this host only, 0.0.0.0 for every network it is on. Default: `127.0.0.1`. */
-  readonly publishAddress?: string;
+  readonly publishAddress?: pulumi.Input<string>;
   /** The name of the application's database, and of the role that owns it. Allowed: lower-case letters, digits and _, not beginning with a digit, up to 63 characters. Default: `app`. */
   readonly database?: string;
   /** Mode quorum only. Settings for synchronous replication. */
@@ -188,7 +190,7 @@ export interface ClusterArgs {
     readonly size?: number;
   };
   /** The addresses from which clients may connect, on all client ports. The Docker hosts and the cluster's network are always allowed. See docs/how-to/network-access.md. Allowed: a list of IPv4 addresses, and of networks without host bits: [203.0.113.7, 10.0.0.0/24]. Default: every address that reaches `publishAddress`; an empty list counts as not set. */
-  readonly allow?: readonly string[];
+  readonly allow?: pulumi.Input<readonly pulumi.Input<string>[]>;
   /** A standby whose replay is further behind the primary than this is taken out of the read-only ports until it has caught up. Its open sessions are closed after another 10 s. Allowed: 2s to 24h (units s, min, h): 30s. Default: no limit. */
   readonly maxLag?: string;
   /** With two sites: the primary site stops writes when it has not reached the other site for this long, and `failover` waits as long. See docs/how-to/disaster-recovery.md#a-site-that-is-cut-off. Allowed: a whole number from 15 to 3600. Default: no fencing: a broken link never stops writes. */
@@ -217,17 +219,17 @@ export interface ClusterArgs {
     /** Keeps the repository in an S3-compatible bucket. Cannot be combined with `folder`. */
     readonly s3?: {
       /** Name of the bucket, which must exist. pgBackRest does not accept a dot in the name. Allowed: the bucket's name. */
-      readonly bucket: string;
+      readonly bucket: pulumi.Input<string>;
       /** Host name of the S3 service, with an optional port. The service must use HTTPS. Allowed: the server's name, without https://: s3.eu-central-1.amazonaws.com, minio.example.com:9000. */
-      readonly endpoint: string;
+      readonly endpoint: pulumi.Input<string>;
       /** Region of the bucket. Allowed: the bucket's region. Default: `us-east-1`. */
-      readonly region?: string;
+      readonly region?: pulumi.Input<string>;
       /** Access key ID, with permission to read, write, list and delete in the bucket. The secret access key goes in `s3SecretKey`, or `secondS3SecretKey` for the second repository. Allowed: the access key ID. */
-      readonly accessKey: string;
+      readonly accessKey: pulumi.Input<string>;
       /** Path of the repository within the bucket. Allowed: a path within the bucket: /backups. Default: `/`. */
-      readonly path?: string;
+      readonly path?: pulumi.Input<string>;
       /** CA certificate to trust, for an S3 service whose certificate is self-signed or from a private CA. Allowed: a CA certificate in PEM format. */
-      readonly ca?: string;
+      readonly ca?: pulumi.Input<string>;
     };
     /** Schedule of full backups. Allowed: a time in UTC, daily or on one weekday: "02:00", sunday 02:00. Default: `sunday 02:00`. */
     readonly full?: string;
@@ -257,17 +259,17 @@ export interface ClusterArgs {
       /** An S3-compatible bucket. */
       readonly s3?: {
         /** Name of the bucket, which must exist. pgBackRest does not accept a dot in the name. Allowed: the bucket's name. */
-        readonly bucket: string;
+        readonly bucket: pulumi.Input<string>;
         /** Host name of the S3 service, with an optional port. The service must use HTTPS. Allowed: the server's name, without https://: s3.eu-central-1.amazonaws.com, minio.example.com:9000. */
-        readonly endpoint: string;
+        readonly endpoint: pulumi.Input<string>;
         /** Region of the bucket. Allowed: the bucket's region. Default: `us-east-1`. */
-        readonly region?: string;
+        readonly region?: pulumi.Input<string>;
         /** Access key ID, with permission to read, write, list and delete in the bucket. The secret access key goes in `s3SecretKey`, or `secondS3SecretKey` for the second repository. Allowed: the access key ID. */
-        readonly accessKey: string;
+        readonly accessKey: pulumi.Input<string>;
         /** Path of the repository within the bucket. Allowed: a path within the bucket: /backups. Default: `/`. */
-        readonly path?: string;
+        readonly path?: pulumi.Input<string>;
         /** CA certificate to trust, for an S3 service whose certificate is self-signed or from a private CA. Allowed: a CA certificate in PEM format. */
-        readonly ca?: string;
+        readonly ca?: pulumi.Input<string>;
       };
       /** Retention in days. Allowed: 1 to 9999. Default: `backups.days`. */
       readonly days?: number;

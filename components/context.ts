@@ -12,7 +12,7 @@ import { runPreflight } from "./preflight.ts";
 import { abort } from "./runtime.ts";
 
 /** What every step of `PostgresCluster` knows about the cluster. */
-export interface ClusterContext extends Pick<Declaration, "spec" | "secrets" | "prefix"> {
+export interface ClusterContext extends Pick<Declaration, "spec" | "secrets" | "prefix" | "survey"> {
   readonly parent: pulumi.Resource;
   /**
    * For resources that a later `up` may replace or remove, which must not inherit `protect`. The post-deploy hook does inherit
@@ -36,14 +36,14 @@ export interface ClusterContext extends Pick<Declaration, "spec" | "secrets" | "
 /** Runs the preflight checks and records the Docker Engine. `provider`: the program's own Docker provider, if any. */
 export function createContext(
   parent: pulumi.Resource,
-  { spec, secrets, ...identity }: Declaration,
+  { spec, secrets, survey, ...identity }: Declaration,
   provider: docker.Provider | undefined,
 ): ClusterContext {
   const plan = planCluster(spec);
   const providerEnvironment = provider ? { DOCKER_HOST: provider.host.apply((host) => host ?? "") } : {};
   const check = async () => {
     if (!isMultiHost(spec)) await refuseEngineMismatch(provider).catch(abort);
-    return runPreflight({ spec, plan }, identity);
+    return runPreflight({ spec, plan }, identity, survey);
   };
   const providerHost = pulumi.output(isMultiHost(spec) ? undefined : providerEnvironment.DOCKER_HOST);
   const preflight = providerHost.apply((host) => withDockerHost(host, check));
@@ -54,6 +54,7 @@ export function createContext(
     spec,
     plan,
     secrets,
+    survey,
     prefix: identity.prefix,
     driftSummary,
     previewLines: preflight.apply((result) => result.previewLines ?? []),

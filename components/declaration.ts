@@ -1,12 +1,12 @@
 import * as pulumi from "@pulumi/pulumi";
 import type { ClusterPlan } from "../src/model/clusterPlan.ts";
 import type { ClusterSpec } from "../src/model/clusterSpec.ts";
-import { type Fault, Faults } from "../src/model/keys/faults.ts";
 import { secretKeys } from "../src/plan/stackFile/keys.ts";
 import { type RawStack, validateSpec } from "../src/plan/stackFile/validate.ts";
 import type { ProgramCluster } from "../src/pulumi/renamedStack.ts";
 import { UserError } from "../src/util/userError.ts";
 import type { ClusterArgs } from "./args.ts";
+import type { Survey } from "./machines.ts";
 
 /** The arguments for a stack file's cluster, as `loadSpec` reads it. */
 export interface SpecArgs {
@@ -28,6 +28,8 @@ export interface Declaration extends Identity {
   readonly spec: ClusterSpec;
   /** The secret keys that are set. */
   readonly secrets: Readonly<Record<string, pulumi.Output<string>>>;
+  /** Only in a program, for a cluster with `hosts` or with outputs. */
+  readonly survey?: Survey | undefined;
 }
 
 /** The clusters declared so far, by stack resource: one process may run many programs. */
@@ -42,12 +44,11 @@ export function readDeclaration(name: string, args: ClusterArgs | SpecArgs): Dec
     const config = new pulumi.Config();
     return { spec: args.spec, prefix: "", secrets: collectSecrets((key) => config.getSecret(key)) };
   }
-  const secrets = collectSecrets((key) => args[key as keyof ClusterArgs] as pulumi.Input<string> | undefined);
+  const secrets = secretsOf(args);
   const config = Object.fromEntries(Object.entries(args).filter(([key]) => !(key in secrets)));
   const stack = `${pulumi.getStack()}-${name}`;
   try {
     const source = `PostgresCluster "${name}"`;
-    refuseUnresolvedArgs(args, secretKeys, source);
     const raw = { stack, config, secure: Object.keys(secrets), source };
     return { spec: validateSpec(raw), prefix: `${name}-`, secrets, inProgram: { name, all, args: raw } };
   } catch (error) {
@@ -63,35 +64,10 @@ function collectSecrets(read: (key: string) => pulumi.Input<string> | undefined)
   return Object.fromEntries(entries);
 }
 
-/**
- * Throws a UserError for outputs and promises, except at the keys in `secrets`. The arguments decide which resources exist, so
- * their values are needed at once; a promise would be read as an empty object.
- */
-export function refuseUnresolvedArgs(args: object, secrets: readonly string[], source: string): void {
-  const faults = new Faults();
-  for (const [key, value] of Object.entries(args)) {
-    if (secrets.includes(key) && isUnresolved(value)) continue;
-    for (const fault of findUnresolved(value, key)) faults.add(fault);
-  }
-  faults.throwIfAny(source);
+/** The component's own inputs, for policies and the console. Of a stack file, which Pulumi records as config, only the mode. */
+export function registeredInputs(args: ClusterArgs | SpecArgs): pulumi.Inputs {
+  return "spec" in args ? { mode: args.spec.mode } : { ...args, ...secretsOf(args) };
 }
 
-const isUnresolved = (value: unknown): boolean => pulumi.Output.isInstance(value) || value instanceof Promise;
-
-/** The text that Pulumi substitutes for an output in a template string. */
-const stringifiedOutput = /Calling \[to(?:String|JSON)\] on an \[Output<T>\]/;
-
-function findUnresolved(value: unknown, path: string): readonly Fault[] {
-  if (isUnresolved(value)) {
-    const remedy = "await the promise, or read the value from pulumi.Config or a StackReference's getOutputDetails";
-    return [{ path, problem: "is an output or a promise", allowed: "a plain value", remedy }];
-  }
-  if (typeof value === "string" && stringifiedOutput.test(value)) {
-    const allowed = "a plain string; for a secret also pulumi.interpolate`…`";
-    return [{ path, problem: "has an output in a template string, which does not give its value", allowed }];
-  }
-  if (typeof value !== "object" || value === null) return [];
-  return Object.entries(value).flatMap(([key, each]) =>
-    findUnresolved(each, Array.isArray(value) ? `${path}[${key}]` : `${path}.${key}`),
-  );
-}
+const secretsOf = (args: ClusterArgs) =>
+  collectSecrets((key) => args[key as keyof ClusterArgs] as pulumi.Input<string> | undefined);

@@ -3,14 +3,18 @@ import type * as pulumi from "@pulumi/pulumi";
 import { scriptPath } from "../src/util/project.ts";
 
 interface Hook {
-  /** The task's name in src/apply/main.ts. */
-  readonly task: string;
+  /** The task's name in src/apply/main.ts. Without one, the hook acts only when it is deleted. */
+  readonly task?: string;
   readonly environment: Record<string, pulumi.Input<string>>;
   /** A shell command that runs instead of the task when the resource is created. */
   readonly create?: string;
   /** A shell command that runs when the resource is deleted. */
   readonly remove?: string;
+  /** A change of these replaces the resource. */
+  readonly triggers?: pulumi.Input<unknown>[];
 }
+
+export const taskCommand = (task: string): string => `exec node ${scriptPath("apply/main")} ${task}`;
 
 /**
  * Runs a task of src/apply, and again whenever `environment` differs from the last successful run. The previous output is not
@@ -18,14 +22,15 @@ interface Hook {
  */
 export function runHook(
   name: string,
-  { task, environment, create, remove }: Hook,
+  { task, environment, create, remove, triggers }: Hook,
   options: pulumi.CustomResourceOptions,
 ): command.local.Command {
-  const run = `exec node ${scriptPath("apply/main")} ${task}`;
+  const run = task ? taskCommand(task) : ":";
   const args = {
     create: create ?? run,
     update: run,
     ...(remove && { delete: remove }),
+    ...(triggers && { triggers }),
     environment,
     logging: command.local.Logging.Stderr,
     addPreviousOutputInEnv: false,

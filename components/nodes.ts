@@ -9,7 +9,7 @@ import type { ClusterContext } from "./context.ts";
 import { createContainer, type Infrastructure } from "./createContainer.ts";
 import { runHook } from "./hook.ts";
 import { hostOfContainer } from "./hosts.ts";
-import { abort } from "./runtime.ts";
+import { abort, log } from "./runtime.ts";
 
 /** Creates one arbiter (etcd and the sentinel) on each host. */
 export const createArbiters = (cluster: ClusterContext, infrastructure: Infrastructure): docker.Container[] =>
@@ -59,7 +59,7 @@ function onceEtcdIsHealthy(
 ): pulumi.Output<pulumi.Resource[]> {
   if (pulumi.runtime.isDryRun()) return pulumi.output([...arbiters]);
   const unreachableHosts = findUnreachableHosts(plan);
-  const say = (line: string) => void pulumi.log.info(line);
+  const say = (line: string) => void log("info", line);
   // A URN is known once Pulumi has created, replaced or skipped its resource.
   const deployed = pulumi.all(arbiters.map(({ urn }) => urn));
   return pulumi.all([dockerHost, deployed]).apply(async ([address]) => {

@@ -8,8 +8,9 @@ import {
   publicConnectionString,
 } from "../src/cluster/proxy/connectionString.ts";
 import { loginsOf } from "../src/model/clusterPlan.ts";
-import { stableNameOf } from "../src/model/clusterSpec.ts";
+import { type ClusterSpec, stableNameOf } from "../src/model/clusterSpec.ts";
 import { features } from "../src/plan/features.ts";
+import { planCluster } from "../src/plan/planCluster.ts";
 import type { ClusterContext } from "./context.ts";
 import type { Credentials } from "./credentials.ts";
 
@@ -49,7 +50,7 @@ export interface Outputs {
 /** @internal */
 export function buildOutputs(
   { plan, spec, previewLines }: Pick<ClusterContext, "plan" | "spec" | "previewLines">,
-  { passwords, roles, caCertificate }: Credentials,
+  { passwords, roles, caCertificate }: Pick<Credentials, "passwords" | "roles" | "caCertificate">,
   network: pulumi.Output<string>,
   verification: pulumi.Output<string>,
 ): Outputs {
@@ -89,6 +90,21 @@ export function buildOutputs(
     verification,
     changes: previewLines,
   };
+}
+
+/** @internal The outputs of a cluster whose resources are not declared yet. Which of them exist does not depend on inputs. */
+export function lateOutputs(spec: ClusterSpec, read: (name: keyof Outputs) => Promise<unknown>): Outputs {
+  const any = pulumi.output("");
+  const roles = Object.fromEntries(loginsOf(spec).map(({ name }) => [name, any]));
+  const cluster = { spec, plan: planCluster(spec), previewLines: pulumi.output<readonly string[]>([]) };
+  const outline = buildOutputs(
+    cluster,
+    { passwords: { owner: any, monitor: any }, roles, caCertificate: any },
+    any,
+    any,
+  );
+  const names = Object.keys(outline) as (keyof Outputs)[];
+  return { ...outline, ...Object.fromEntries(names.map((name) => [name, pulumi.output(read(name))])) };
 }
 
 /** An empty map is not marked as secret, so that the output is shown as empty. */

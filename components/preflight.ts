@@ -6,6 +6,8 @@ import { refuseUnavailableNetwork } from "../src/docker/network.ts";
 import { checkHosts } from "../src/docker/supportedEngine.ts";
 import { isMultiHost } from "../src/model/addresses.ts";
 import type { Declared } from "../src/model/change.ts";
+import type { ClusterPlan } from "../src/model/clusterPlan.ts";
+import { reviewReplacements } from "../src/operations/machines/replacement.ts";
 import {
   checkEdit,
   checkTarget,
@@ -16,15 +18,19 @@ import {
 } from "../src/operations/up/preflight.ts";
 import { lostVolumes } from "../src/operations/up/targetGuards.ts";
 import { forecastUpgrade } from "../src/operations/upgrade/previewUpgrade.ts";
+import { compareDeclarations } from "../src/plan/changes/compare.ts";
 import { renderChanges } from "../src/plan/changes/review.ts";
 import { imageBuildOnly, isDataLossAllowed, outputsOnly, preflightDrift } from "../src/pulumi/programVariables.ts";
 import { exportStackState, removeUntrackedObjects } from "../src/pulumi/recover.ts";
+import { readLastApplied } from "../src/reconcile/appliedCluster.ts";
 import { saveProgramArguments } from "../src/reconcile/programSpec.ts";
 import { restartContainersOrFail } from "../src/reconcile/restartContainers.ts";
 import { findForeignContainers, withForeign } from "../src/reconcile/stateMismatch.ts";
+import { redact } from "../src/util/redact.ts";
 import { UserError } from "../src/util/userError.ts";
 import type { Identity } from "./declaration.ts";
-import { abort, isInline, qualifiedStackName } from "./runtime.ts";
+import type { Survey } from "./machines.ts";
+import { abort, isInline, log, qualifiedStackName } from "./runtime.ts";
 
 interface PreflightOutcome {
   readonly driftSummary: string;
@@ -35,7 +41,7 @@ interface PreflightOutcome {
  * Checks the running cluster before any resource is created: refuses harmful edits, reports an edit's impact in a preview, and
  * restarts stopped containers. The hooks repair the remaining drift. The checks are skipped if a command has already run them.
  */
-export async function runPreflight(declared: Declared, identity: Identity): Promise<PreflightOutcome> {
+export async function runPreflight(declared: Declared, identity: Identity, survey?: Survey): Promise<PreflightOutcome> {
   const driftSummary = process.env[preflightDrift];
   try {
     if (driftSummary === outputsOnly) return { driftSummary: "" };
@@ -43,7 +49,7 @@ export async function runPreflight(declared: Declared, identity: Identity): Prom
       await checkHosts(declared.spec.hosts);
       return { driftSummary: "" };
     }
-    if (driftSummary === undefined) return await checkCluster(declared, identity);
+    if (driftSummary === undefined) return await checkCluster(declared, identity, survey);
     if (!pulumi.runtime.isDryRun()) await prepareDocker(declared);
     return { driftSummary };
   } catch (error) {
@@ -52,17 +58,25 @@ export async function runPreflight(declared: Declared, identity: Identity): Prom
   }
 }
 
-async function checkCluster(declared: Declared, { prefix, inProgram }: Identity): Promise<PreflightOutcome> {
+async function checkCluster(
+  declared: Declared,
+  { prefix, inProgram }: Identity,
+  survey?: Survey,
+): Promise<PreflightOutcome> {
   const { plan } = declared;
   const isPreview = pulumi.runtime.isDryRun();
   const deployment: Deployment = {
     ...declared,
-    state: readAhead(exportStackState(qualifiedStackName(), isInline())),
+    state: survey ? Promise.resolve(survey.state) : readAhead(exportStackState(qualifiedStackName(), isInline())),
     isPreview,
     allowsDataLoss: isDataLossAllowed(),
     pulumi: { stack: pulumi.getStack(), prefix, inProgram },
     ...(isPreview && { forecastUpgrade }),
   };
+  const applied = survey && readLastApplied(survey.state.resources, prefix);
+  const replacements = applied ? await reviewReplacements(deployment, applied.plan, survey.machines) : [];
+  const postponed = survey && describePostponedChecks(declared, applied, survey);
+  if (postponed) return showImpact(plan, "", [...replacements, postponed]);
   // In parallel, because exporting the state takes Pulumi's CLI most of a second.
   const [target, result] = await Promise.all([checkTarget(deployment), checkEdit(deployment)]);
   const objection = target.objection ?? result.objection;
@@ -71,16 +85,18 @@ async function checkCluster(declared: Declared, { prefix, inProgram }: Identity)
   if (inProgram && !isPreview && savesArguments) saveProgramArguments(inProgram.args);
   // A program may have several clusters.
   if (objection) throw errorFor({ text: inProgram ? `${plan.stack}: ${objection.text}` : objection.text });
-  for (const warning of [...target.warnings, ...result.warnings]) await pulumi.log.warn(warning);
+  for (const warning of [...target.warnings, ...result.warnings]) await log("warn", warning);
   const { changes, driftSummary } = result;
   const state = await deployment.state;
   if (isPreview) {
     const risks = changes ? await findRisks(plan, changes) : [];
     const all = changes && withForeign(changes, plan, await findForeignContainers(plan, state));
-    const sections = [...describeDrift(result), all ? renderChanges(all) : "", ...risks];
-    const text = sections.filter(Boolean).join("\n").trimEnd();
-    if (text) await pulumi.log.info(`${plan.stack}:\n${text}`);
-    return { driftSummary, ...(text && { previewLines: text.split("\n") }) };
+    return showImpact(plan, driftSummary, [
+      ...replacements,
+      ...describeDrift(result),
+      all ? renderChanges(all) : "",
+      ...risks,
+    ]);
   }
   await removeUntrackedObjects(plan.stack, await findReachableEngines(plan), state);
   // Nodes without a record of their declaration come from a much earlier release. The `up` command takes those over.
@@ -89,8 +105,43 @@ async function checkCluster(declared: Declared, { prefix, inProgram }: Identity)
   return { driftSummary };
 }
 
+async function showImpact(
+  { stack }: ClusterPlan,
+  driftSummary: string,
+  sections: readonly string[],
+): Promise<PreflightOutcome> {
+  const text = redact(sections.filter(Boolean).join("\n").trimEnd());
+  if (text) await log("info", `${stack}:\n${text}`);
+  return { driftSummary, ...(text && { previewLines: text.split("\n") }) };
+}
+
+/** For a preview that lacks values or machines: the impact that follows from the arguments alone, and what is not checked yet. */
+function describePostponedChecks(
+  declared: Declared,
+  applied: Declared | undefined,
+  { unknown, machines }: Survey,
+): string | undefined {
+  const silent = machines.filter(({ generation }) => generation === undefined).map(({ host }) => host);
+  if (unknown.length + silent.length === 0) return undefined;
+  const changes = applied && compareDeclarations(applied, declared);
+  const impact = changes
+    ? redact(
+        renderChanges(changes),
+        unknown.map(({ placeholder }) => placeholder),
+        "[unknown]",
+      )
+    : "";
+  if (changes?.list.some(({ cost }) => cost === "refused")) throw errorFor({ text: impact.trimEnd() });
+  const cause =
+    unknown.length > 0
+      ? `Not known yet: ${unknown.map(({ path }) => path).join(", ")}`
+      : `Not reachable yet: host ${silent.join(", ")}`;
+  return `${impact}${cause}. The other arguments are valid.
+These checks wait for \`pulumi up\`, which runs them before it changes the cluster: those values, the Docker Engines, free ports, disk space, drift, and the effect of other edits on existing data.`;
+}
+
 async function prepareDocker({ plan, spec }: Declared): Promise<void> {
   if (!isMultiHost(spec)) await refuseUnavailableNetwork(plan.network, spec.subnet);
   await restoreImageTags(plan);
-  await restartContainersOrFail(plan, (line) => void pulumi.log.info(line));
+  await restartContainersOrFail(plan, (line) => void log("info", line));
 }

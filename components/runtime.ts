@@ -1,4 +1,5 @@
 import * as pulumi from "@pulumi/pulumi";
+import { redact } from "../src/util/redact.ts";
 
 /** Whether the program runs in a unit test with Pulumi's mocks, without a Pulumi engine. */
 export const isMocked = (): boolean => pulumi.runtime.getEngine() === undefined;
@@ -6,9 +7,11 @@ export const isMocked = (): boolean => pulumi.runtime.getEngine() === undefined;
 /** Whether the Automation API runs the program in the caller's process, which must survive it. */
 export const isInline = (): boolean => process.env.PULUMI_NODEJS_MONITOR === undefined;
 
+export const log = (level: "info" | "warn" | "error", text: string): Promise<void> => pulumi.log[level](redact(text));
+
 /** Ends the program with just this message. An error thrown in an output would be repeated for each dependent resource. */
 export async function abort({ message }: Error): Promise<never> {
-  await pulumi.log.error(message);
+  await log("error", message);
   if (isInline()) throw new pulumi.RunError("PostgresCluster stopped the operation: see the error logged before");
   process.exit(32); // in Pulumi's SDK: the error has already been reported
 }

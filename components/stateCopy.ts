@@ -4,7 +4,7 @@ import { preflightDrift } from "../src/pulumi/programVariables.ts";
 import { exportResources, saveStateCopy, subtreeOf } from "../src/pulumi/stateCopy.ts";
 import { withoutResources } from "../src/pulumi/unreachableHosts.ts";
 import type { ClusterContext } from "./context.ts";
-import { qualifiedStackName } from "./runtime.ts";
+import { log, qualifiedStackName } from "./runtime.ts";
 
 /**
  * Saves the cluster's part of Pulumi's state on its hosts, for `adopt`: once the containers exist, in case their verification
@@ -23,8 +23,7 @@ export function keepStateCopy(
     const undeclared = declared ? [...subtreeOf(state, declared[0]!)].filter((urn) => !declared.includes(urn)) : [];
     await withDockerHost(address, () => saveStateCopy(plan, name, withoutResources(state, new Set(undeclared))));
   };
-  const warn = ({ message }: Error) =>
-    pulumi.log.warn(`${plan.stack}: the state was not saved for \`adopt\`: ${message}`);
+  const warn = ({ message }: Error) => log("warn", `${plan.stack}: the state was not saved for \`adopt\`: ${message}`);
   const urnsOf = (resources: readonly pulumi.Resource[]) => pulumi.all(resources.map(({ urn }) => urn));
   const first = pulumi.all([dockerHost, urnsOf(containers)]).apply(([address]) => save(address).catch(warn));
   pulumi

@@ -1,3 +1,4 @@
+import { redact } from "../util/redact.ts";
 import "../util/lazyModules.mjs";
 import { enableCompileCache } from "node:module";
 import { describeError } from "../docker/describeError.ts";
@@ -11,6 +12,7 @@ const hooks: Readonly<Record<string, () => Promise<void>>> = {
   "provide-files": async () => (await import("./provideFiles.ts")).provideFiles(),
   "provide-image": async () => (await import("./provideImage.ts")).provideImage(),
   "await-joined": async () => (await import("./awaitJoined.ts")).awaitJoined(),
+  "release-machine": async () => (await import("./releaseMachine.ts")).releaseMachine(),
   converge: async () => (await import("./postDeploy.ts")).postDeploy(),
 };
 
@@ -19,6 +21,6 @@ if (hook === undefined) throw new Error(`usage: main.ts ${Object.keys(hooks).joi
 try {
   await hook();
 } catch (error) {
-  process.stderr.write(`${describeError(error)}\n`);
+  process.stderr.write(`${redact(describeError(error))}\n`);
   process.exitCode = 1;
 }

@@ -1,11 +1,12 @@
 import { spawn } from "node:child_process";
-import { randomBytes } from "node:crypto";
+import { hash, randomBytes } from "node:crypto";
 import { mkdirSync, rmSync, statSync } from "node:fs";
 import { Agent } from "node:http";
 import { connect, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { inspect } from "node:util";
+import { splitHostKey, withHostKey } from "../model/addresses.ts";
 import { until } from "../util/until.ts";
 
 const agents = new Map<string, Agent>();
@@ -33,18 +34,30 @@ function ensureSocketFolder(): string {
  * Options that multiplex all connections, across processes, over one ssh login: sshd rejects some of many concurrent
  * logins, and firewalls limit their rate.
  */
-export function sshOptions(): readonly string[] {
+export function sshOptions(address: string): readonly string[] {
+  const { hostKey } = splitHostKey(address);
   const options = {
     BatchMode: "yes",
     ConnectTimeout: 5,
     ServerAliveInterval: 5,
     ServerAliveCountMax: 2,
     ControlMaster: "auto",
-    ControlPath: join(ensureSocketFolder(), "%C"),
+    // A login that has verified another key, or none, must not be shared.
+    ControlPath: join(ensureSocketFolder(), hostKey ? hash("sha256", address).slice(0, 40) : "%C"),
     ControlPersist: 60,
+    ...(hostKey && {
+      StrictHostKeyChecking: "yes",
+      UserKnownHostsFile: "/dev/null",
+      GlobalKnownHostsFile: "/dev/null",
+      KnownHostsCommand: `/usr/bin/env echo * ${hostKey}`,
+    }),
   };
   return Object.entries(options).flatMap(([name, value]) => ["-o", `${name}=${value}`]);
 }
+
+/** The Engine's address, with its host key, from the inputs of a Docker provider. */
+export const addressOfProvider = ({ host, sshOpts }: { readonly host?: unknown; readonly sshOpts?: unknown }): string =>
+  withHostKey(String(host), /KnownHostsCommand=\S+ echo \* (\S+ [\w+/=]+)/.exec(String(sshOpts))?.[1]);
 
 /** How long a failed connection is cached. A command makes many requests, and each would wait for its own timeout. */
 const retryDelayMs = 3_000;
@@ -54,18 +67,10 @@ const retryDelayMs = 3_000;
  * One ssh process carries all connections of this process, and exits with it.
  */
 function createSshAgent(address: string): Agent {
-  let tunnel: Promise<string> | undefined;
   const agent = new Agent();
-  const reset = () => {
-    tunnel = undefined;
-  };
-  const connectThrough = async () => {
-    if (tunnel === undefined) {
-      tunnel = openTunnel(address, reset);
-      tunnel.catch(() => setTimeout(reset, retryDelayMs).unref());
-    }
-    return connect(await tunnel);
-  };
+  const { pathname } = new URL(address);
+  const connectThrough = async () =>
+    connect(await sharedTunnel(address, pathname.length > 1 ? pathname : "/var/run/docker.sock"));
   // Node's typings omit the asynchronous form of `createConnection`.
   agent.createConnection = ((_: unknown, done: (error: Error | null, socket?: Socket) => void) => {
     connectThrough().then((socket) => done(null, socket), done);
@@ -75,16 +80,30 @@ function createSshAgent(address: string): Agent {
   return agent;
 }
 
-/** Forwards a local socket to the remote Engine, and returns its path. Throws ssh's error. Calls `onClose` when the tunnel ends. */
-async function openTunnel(address: string, onClose: () => void): Promise<string> {
-  const { username, hostname, port, pathname } = new URL(address);
+const tunnels = new Map<string, Promise<string>>();
+
+/** The path of a local socket that leads to `target` on the Engine's host: a socket's path, or `address:port`. */
+export function sharedTunnel(address: string, target: string): Promise<string> {
+  const key = `${address} ${target}`;
+  const reset = () => void tunnels.delete(key);
+  if (!tunnels.has(key)) {
+    const tunnel = openTunnel(address, target, reset);
+    tunnel.catch(() => setTimeout(reset, retryDelayMs).unref());
+    tunnels.set(key, tunnel);
+  }
+  return tunnels.get(key)!;
+}
+
+/** Throws ssh's error. Calls `onClose` when the tunnel ends. */
+async function openTunnel(address: string, target: string, onClose: () => void): Promise<string> {
+  const { username, hostname, port } = new URL(address);
   const socket = join(ensureSocketFolder(), randomBytes(8).toString("hex"));
   const args = [
-    ...sshOptions(),
+    ...sshOptions(address),
     ...["-T", "-o", "ExitOnForwardFailure=yes"],
     ...(username ? ["-l", decodeURIComponent(username)] : []),
     ...(port ? ["-p", port] : []),
-    ...["-L", `${socket}:${pathname.length > 1 ? pathname : "/var/run/docker.sock"}`, "--", hostname],
+    ...["-L", `${socket}:${target}`, "--", hostname],
     "cat", // holds the shared login open while this process lives, and exits with that login
   ];
   const ssh = spawn("ssh", args, { stdio: ["pipe", "ignore", "pipe"] });
@@ -101,6 +120,7 @@ async function openTunnel(address: string, onClose: () => void): Promise<string>
     failure = new Error(stderr.trim() || `ssh to ${hostname} ended with exit code ${code}`);
     rmSync(socket, { force: true });
   });
+  process.setMaxListeners(process.getMaxListeners() + 1);
   process.on("exit", () => {
     ssh.kill();
     rmSync(socket, { force: true });

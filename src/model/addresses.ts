@@ -20,6 +20,15 @@ export type Hosts = Pick<ClusterSpec, "hosts" | "clientHosts">;
 /** The database hosts, followed by the client hosts. */
 export const allHosts = ({ hosts, clientHosts = [] }: Hosts): readonly HostSpec[] => [...hosts, ...clientHosts];
 
+/** In a spec, a host's ssh key is the fragment of its Engine's address, so that each process that has the address can verify the host. */
+export const withHostKey = (url: string, hostKey: string | undefined): string =>
+  hostKey && url.startsWith("ssh://") ? `${url}#${hostKey.trim().split(" ", 2).join(":")}` : url;
+
+export function splitHostKey(address: string): { readonly url: string; readonly hostKey?: string } {
+  const [, url, type, key] = /^(ssh:.*)#([\w@.-]+):([\w+/=]+)$/.exec(address) ?? [];
+  return url ? { url, hostKey: `${type} ${key}` } : { url: address };
+}
+
 /** Finds a host by name. Undefined if no such host is declared. */
 export const findHost = (hosts: readonly HostSpec[], host: string | undefined): HostSpec | undefined =>
   hosts.find(({ name }) => name === host);

@@ -1,5 +1,5 @@
 import { superuserPsql } from "../util/commandLine.ts";
-import { allHosts, findHost, type Hosts, type PublishedPorts } from "./addresses.ts";
+import { allHosts, findHost, type Hosts, type PublishedPorts, splitHostKey } from "./addresses.ts";
 import type { ClusterSpec, HostSpec, ResourcesSpec } from "./clusterSpec.ts";
 import { defaultVersion, versionOf } from "./postgres/versions.ts";
 
@@ -203,7 +203,7 @@ export function dockerCommand(
 
 /** A Docker command for a container on `host`, with `-H` if the host has its own Engine address. */
 export const dockerCommandOnHost = (host: HostSpec | undefined, command: string, container: string): string =>
-  `docker ${host?.docker ? `-H ${host.docker} ` : ""}${command} ${container}`;
+  `docker ${host?.docker ? `-H ${splitHostKey(host.docker).url} ` : ""}${command} ${container}`;
 
 /** The volume of the backup repository. Like the nodes' data, it is retained when the stack is destroyed. */
 export const backupsVolume = (stack: string): string => `${stack}-backups`;

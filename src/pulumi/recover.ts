@@ -3,6 +3,7 @@ import { stopTimeoutSeconds } from "../docker/timeLimits.ts";
 import { stackConfigPath } from "../model/clusterSpec.ts";
 import { labels } from "../model/labels.ts";
 import { createProgress, say } from "../util/progress.ts";
+import { addSecretValues, secretValues } from "../util/redact.ts";
 import { runCommand } from "../util/subprocess.ts";
 import { Unreadable, UserError } from "../util/userError.ts";
 import { stackStateFile } from "./backend.ts";
@@ -11,7 +12,7 @@ import type { Prepared } from "./prepared.ts";
 import { capturePulumi } from "./runPulumi.ts";
 import { readEngineIdentity, recordedEngine } from "./sameEngine.ts";
 import { lostStateAdvice } from "./stack.ts";
-import { parseStackState, readStackState, resourceNameOf, type StackState } from "./state.ts";
+import { hasSecretInputs, parseStackState, readStackState, resourceNameOf, type StackState } from "./state.ts";
 
 /**
  * Cleans up after an interrupted run, so that the next one can continue: removes its stack lock and pending operations.
@@ -49,7 +50,14 @@ export async function recoverInterrupted(
 export async function exportStackState(stack: string, isInline: boolean): Promise<StackState> {
   const args = ["stack", "export", "--non-interactive", "--stack", stack];
   try {
-    return parseStackState(await runCommand("pulumi", args));
+    const state = parseStackState(await runCommand("pulumi", args));
+    if (!hasSecretInputs(state)) return state;
+    const revealed = parseStackState(await runCommand("pulumi", [...args, "--show-secrets"]));
+    // The impact of an edit names the previous values.
+    addSecretValues(
+      revealed.resources.flatMap(({ inputs }) => JSON.parse(inputs?.environment?.[secretValues] ?? "[]")),
+    );
+    return revealed;
   } catch (error) {
     const remedy = isInline
       ? "set PULUMI_BACKEND_URL and the backend's credentials in your own process, and not only in `envVars`"

@@ -2,6 +2,7 @@ import { isMultiHost } from "../model/addresses.ts";
 import type { ClusterSpec } from "../model/clusterSpec.ts";
 import { shellQuote } from "../util/commandLine.ts";
 import { readJsonFile } from "../util/jsonFile.ts";
+import { secretValues } from "../util/redact.ts";
 import { stackStateFile } from "./backend.ts";
 import type { Prepared } from "./prepared.ts";
 import { capturePulumi } from "./runPulumi.ts";
@@ -31,6 +32,7 @@ export interface RecordedResource {
   readonly inputs?: {
     readonly name?: string;
     readonly host?: string;
+    readonly triggers?: readonly unknown[];
     readonly labels?: readonly { readonly label: string; readonly value: string }[];
     readonly environment?: Readonly<Record<string, string>>;
   };
@@ -61,8 +63,16 @@ const stateOf = (deployment: Deployment | undefined): StackState => ({
   pending: deployment?.pending_operations ?? [],
 });
 
-/** Parses the output of `pulumi stack export`. */
-export const parseStackState = (text: string): StackState => stateOf(JSON.parse(text).deployment);
+/** Parses the output of `pulumi stack export`. With `--show-secrets`, each secret becomes its value. */
+export const parseStackState = (text: string): StackState => stateOf(JSON.parse(text, revealSecret).deployment);
+
+const secretSignature = "4dabf18193072939515e22adb298388d";
+const revealSecret = (_: string, value: Record<string, string> | null): unknown =>
+  value?.[secretSignature] && value.plaintext ? JSON.parse(value.plaintext, revealSecret) : value;
+
+/** Whether a program's secret inputs have made values secret that the checks read. */
+export const hasSecretInputs = ({ resources }: StackState): boolean =>
+  resources.some(({ inputs }) => inputs?.environment?.[secretValues] !== undefined);
 
 /** Reads an uncompressed state file of a file backend. Undefined before the stack's first update. */
 export function readStateFile(file: string): Deployment | undefined {

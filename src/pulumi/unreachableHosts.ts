@@ -1,6 +1,7 @@
 import { findPingError } from "../docker/clusterContainers.ts";
 import { engineAt } from "../docker/engine.ts";
-import { nameOnHost } from "../model/addresses.ts";
+import { addressOfProvider } from "../docker/ssh.ts";
+import { nameOnHost, splitHostKey } from "../model/addresses.ts";
 import type { ClusterPlan } from "../model/clusterPlan.ts";
 import { shellQuote } from "../util/commandLine.ts";
 import { createProgress } from "../util/progress.ts";
@@ -23,9 +24,10 @@ export async function findUnreachableProviders(
   const perProvider = resources
     .filter(({ type, inputs }) => type === "pulumi:providers:docker" && inputs?.host !== undefined)
     .map(async ({ urn, inputs }) => {
-      if ((await findPingError(engineAt(inputs!.host))) === undefined) return [];
+      const docker = addressOfProvider(inputs!);
+      if ((await findPingError(engineAt(docker))) === undefined) return [];
       const urns = resources.flatMap((each) => (each.provider?.startsWith(`${urn}::`) ? each.urn : []));
-      return [{ provider: resourceNameOf(urn), docker: inputs!.host!, urn, urns }];
+      return [{ provider: resourceNameOf(urn), docker, urn, urns }];
     });
   return (await Promise.all(perProvider)).flat();
 }
@@ -40,12 +42,14 @@ export async function describeUnreachableNewHosts(
     const { name, docker } = host;
     const providerName = `::${prefix}${nameOnHost("host", host)}`;
     const hasResources = resources.some(({ provider }) => provider?.includes(`${providerName}::`));
-    const recorded = resources.find(({ urn }) => urn.endsWith(providerName))?.inputs?.host;
-    if (!docker || (hasResources && (recorded ?? docker) === docker)) return [];
+    const recorded = resources.find(({ urn }) => urn.endsWith(providerName))?.inputs;
+    if (!docker || (hasResources && (!recorded?.host || addressOfProvider(recorded) === docker))) return [];
     const error = await findPingError(engineAt(docker));
     if (error === undefined) return [];
+    const { url, hostKey } = splitHostKey(docker);
+    const keyAdvice = hostKey ? "Correct its `hostKey`. " : "Log in once, to accept the host key. ";
     const check = docker.startsWith("ssh://")
-      ? `${/host key/i.test(error) ? "Log in once, to accept the host key. " : ""}This must work without a prompt: ssh ${shellQuote(docker.split("/", 3).join("/"))} docker version`
+      ? `${/host key/i.test(error) ? keyAdvice : ""}This must work without a prompt: ssh ${shellQuote(url.split("/", 3).join("/"))} docker version`
       : `This must work: docker --host ${shellQuote(docker)} version`;
     return `Cannot reach the Docker Engine of the new host ${name}: ${error}\n  ${check}`;
   });

@@ -44,9 +44,8 @@ export function readLastApplied(resources: readonly RecordedResource[], prefix =
 /** Prepares Docker and Pulumi for `appliedCluster`. `name`: a stack, or a cluster in a user's own program. */
 export const prepareApplied = (name: string, { quiet = false } = {}): Promise<Prepared> =>
   prepare({
-    docker: "answers",
     quiet,
-    ...(listStacks(projectDir).includes(name) ? { stack: name } : { pulumi: true }),
+    ...(listStacks(projectDir).includes(name) ? { stack: name, docker: "answers" } : { pulumi: true }),
   });
 
 /** Reads the last applied cluster, with its secrets. Throws a UserError if no `up` has completed. */
@@ -75,6 +74,11 @@ For one that was created elsewhere, use its state (PULUMI_BACKEND_URL) and passp
     readOnlyConnectionString: stringTo(plan.readOnlyPort),
     connectionStrings: Object.fromEntries(endpoints.map(({ name, port }) => [name, stringTo(port)])),
   };
+}
+
+export async function findSpecInState(name: string): Promise<ClusterSpec | undefined> {
+  const environment = await readHookEnvironment(await prepareApplied(name, { quiet: true }), name);
+  return environment && specFromEnvironment(environment);
 }
 
 /** Undefined if the stack is not deployed. */

@@ -1,15 +1,17 @@
 import { Container } from "../docker/container.ts";
 import { engineAt } from "../docker/engine.ts";
+import { isMultiHost } from "../model/addresses.ts";
 import type { ClusterPlan } from "../model/clusterPlan.ts";
 import type { ClusterSpec } from "../model/clusterSpec.ts";
 import { labels } from "../model/labels.ts";
 import { planCluster } from "../plan/planCluster.ts";
 import { loadSpecFromFile } from "../plan/stackFile/fromFile.ts";
 import { listStacks, readStackConfig } from "../pulumi/stack.ts";
-import { type ClusterRecord, readClusterRecord } from "../runtime/clusterRecord.ts";
+import { type ClusterRecord, findClusterRecord, readClusterRecord } from "../runtime/clusterRecord.ts";
 import { prepare } from "../toolchain/prepare.ts";
 import { projectDir } from "../util/project.ts";
 import { UserError } from "../util/userError.ts";
+import { findSpecInState } from "./appliedCluster.ts";
 import { findProgramSpec } from "./programSpec.ts";
 
 /** Plans the cluster from its stack file. A cluster of a user's own program has none, so its plan comes from the cluster record. */
@@ -22,8 +24,14 @@ export const hasStackFile = (name: string): boolean => listStacks(projectDir).in
 
 /** The spec of a program's cluster: as last applied or, if the cluster has no record, as last declared. */
 export async function loadProgramSpec(name: string): Promise<ClusterSpec> {
-  await prepare({ docker: "answers", quiet: true });
-  const spec = (await findLocalRecord(name))?.spec ?? findProgramSpec(name);
+  const declared = findProgramSpec(name);
+  if (declared && isMultiHost(declared))
+    return (await findClusterRecord({ plan: planCluster(declared) }))?.spec ?? declared;
+  const onEngine = prepare({ docker: "answers", quiet: true }).then(() => findLocalRecord(name));
+  // In a checkout that has not deployed the cluster, only Pulumi's state has its hosts.
+  const mayBeElsewhere = !declared && listStacks(projectDir).length === 0 && !(await onEngine.catch(() => undefined));
+  const applied = mayBeElsewhere ? await findSpecInState(name) : undefined;
+  const spec = applied && isMultiHost(applied) ? applied : ((await onEngine)?.spec ?? declared);
   if (spec === undefined) readStackConfig(projectDir, name); // throws an error that lists the stacks
   return spec!;
 }

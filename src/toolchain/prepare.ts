@@ -120,8 +120,12 @@ function refuseHiddenSdk(project: string): void {
 /** Drops the need for a local Engine if none is running and the cluster declares `hosts`. A running one is still used. */
 async function dropOptionalEngine(needs: Needs, project: string): Promise<Needs> {
   const cluster = needs.stack ?? needs.cluster;
-  if (!needs.docker || cluster === undefined || !listStacks(project).includes(cluster)) return needs;
-  if (!readStackConfig(project, cluster).hasHosts || (await readEngineVersion().catch(() => undefined))) return needs;
+  if (!needs.docker || cluster === undefined) return needs;
+  // For a program's cluster, `loadPlan` has required the Engine if it is needed.
+  const mayHaveHosts = listStacks(project).includes(cluster)
+    ? readStackConfig(project, cluster).hasHosts
+    : !needs.stack;
+  if (!mayHaveHosts || (await readEngineVersion().catch(() => undefined))) return needs;
   const { docker: _, baseImage: __, ...remaining } = needs;
   return remaining;
 }

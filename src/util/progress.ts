@@ -1,3 +1,4 @@
+import { redact } from "./redact.ts";
 /** Reports the progress of long steps on stderr: in place on a terminal, otherwise as an occasional line. */
 export interface Progress {
   /** Prints a separate line. */
@@ -101,5 +102,5 @@ export function formatDuration(milliseconds: number): string {
 
 /** Prints a line of progress to stderr, which `pulumi up` shows live. Never pass a secret. */
 export function say(line: string): void {
-  process.stderr.write(`${line}\n`);
+  process.stderr.write(`${redact(line)}\n`);
 }

@@ -71,7 +71,8 @@ function renderMembers(table: Keys, indent: string): string {
   return Object.entries(table)
     .map(([name, key]) => {
       const inner = key.keys && `{\n${renderMembers(key.keys, `${indent}  `)}${indent}}`;
-      const type = key.type ?? (key.secret ? "pulumi.Input<string>" : (inner ?? typeOf(key.schema!)));
+      const plain = key.type ?? (key.secret ? "string" : (inner ?? typeOf(key.schema!)));
+      const type = key.secret || key.placeholder ? `pulumi.Input<${plain.replace("string[]", "pulumi.Input<string>[]")}>` : plain;
       const hint = withoutLinks(describeKey(key, describeAllowed(key), key.required ? "" : describeDefault(key)));
       const optional = key.required && !key.mode ? "" : "?";
       return `${indent}/** ${hint} */\n${indent}readonly ${name}${optional}: ${key.isList ? `readonly ${type}[]` : type};\n`;

@@ -35,7 +35,7 @@ export const probeEndpoints = (plan: ClusterPlan, port: number): Promise<Endpoin
 export async function probeHost(plan: ClusterPlan, port: number, host: string): Promise<EndpointState> {
   let atPasswordRequest: EndpointState | undefined;
   const client: pg.Client = new pg.Client({
-    ...probeClientConfig(host, port),
+    ...probeClientConfig(plan, host, port),
     user: plan.owner,
     database: plan.database,
     // The certificate is only inspected, not verified: the CA is a secret in the stack's state.

@@ -9,6 +9,7 @@ import { exhaustedConnectionsRemedy } from "../../observe/sessions.ts";
 import { commandLine, upRepairsText } from "../../util/commandLine.ts";
 import { serverIdentitySql } from "../config/patroni.ts";
 import { type Validity, validityOf } from "../pki/validity.ts";
+import { probeSocket } from "./probeSocket.ts";
 
 /** Applies to connecting, and to each query. */
 export const probeTimeoutMs = 5_000;
@@ -31,9 +32,10 @@ export interface LoginSuccess {
 }
 
 /** The connection options of all probes, limited to those that PgBouncer accepts too. */
-export const probeClientConfig = (host: string, port: number) => ({
+export const probeClientConfig = (plan: ClusterPlan, host: string, port: number) => ({
   host,
   port,
+  stream: () => probeSocket(plan.hosts),
   application_name: "postgres-cluster verify",
   connectionTimeoutMillis: probeTimeoutMs,
   query_timeout: probeTimeoutMs,

@@ -16,6 +16,7 @@ function isNetwork(text: string): boolean {
 const keys = {
   allow: {
     text: "The addresses from which clients may connect, on all client ports. The Docker hosts and the cluster's network are always allowed. See [Network access](../how-to/network-access.md).",
+    placeholder: "192.0.2.#",
     schema: v.pipe(
       v.array(
         v.pipe(

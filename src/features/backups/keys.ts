@@ -17,27 +17,37 @@ const endpointSchema = v.pipe(
 const s3 = {
   bucket: {
     text: "Name of the bucket, which must exist. pgBackRest does not accept a dot in the name.",
+    placeholder: "unknown-#",
     schema: text("the bucket's name"),
     required: true,
   },
   endpoint: {
     text: "Host name of the S3 service, with an optional port. The service must use HTTPS.",
+    placeholder: "unknown-#.invalid",
     schema: endpointSchema,
     required: true,
   },
-  region: { text: "Region of the bucket.", schema: text("the bucket's region"), default: "us-east-1" },
+  region: {
+    text: "Region of the bucket.",
+    placeholder: "unknown-#",
+    schema: text("the bucket's region"),
+    default: "us-east-1",
+  },
   accessKey: {
     text: "Access key ID, with permission to read, write, list and delete in the bucket. The secret access key goes in `s3SecretKey`, or `secondS3SecretKey` for the second repository.",
+    placeholder: "unknown-#",
     schema: text("the access key ID"),
     required: true,
   },
   path: {
     text: "Path of the repository within the bucket.",
+    placeholder: "/unknown-#",
     schema: text("a path within the bucket: /backups"),
     default: "/",
   },
   ca: {
     text: "CA certificate to trust, for an S3 service whose certificate is self-signed or from a private CA.",
+    placeholder: "unknown-#",
     schema: text("a CA certificate in PEM format"),
   },
 } satisfies Keys;

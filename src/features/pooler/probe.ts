@@ -37,7 +37,7 @@ export const poolerProbe: Probe<readonly PoolerLogins[]> = {
 
 async function tryLogins(plan: ClusterPlan, secrets: Secrets, pooler: Pooler): Promise<PoolerLogins> {
   const { port } = pooler;
-  const config = probeClientConfig(await findReachableHost(plan, port), port);
+  const config = probeClientConfig(plan, await findReachableHost(plan, port), port);
   const ssl = { ca: secrets.caCertificate };
   const timeouts = { connectionTimeoutMillis: loginTimeoutMs, query_timeout: loginTimeoutMs };
   const client = { ...config, ...timeouts, user: plan.owner, database: plan.database, password: secrets.owner, ssl };

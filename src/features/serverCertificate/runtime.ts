@@ -1,8 +1,9 @@
 import type { X509Certificate } from "node:crypto";
 import { once } from "node:events";
-import net from "node:net";
+import { addAbortSignal } from "node:stream";
 import tls from "node:tls";
 import { probeTimeoutMs } from "../../cluster/proxy/loginProbe.ts";
+import { probeSocket } from "../../cluster/proxy/probeSocket.ts";
 import type { RuntimeFeature } from "../../cluster/runtimeFeature.ts";
 import { type Address, findHost, hostAndPort } from "../../model/addresses.ts";
 import type { ClusterPlan } from "../../model/clusterPlan.ts";
@@ -14,9 +15,10 @@ import { commandLine } from "../../util/commandLine.ts";
 /** PostgreSQL's SSLRequest message. */
 const sslRequest = Buffer.from("0000000804d2162f", "hex");
 
-async function fetchCertificate(at: Address, servername: string): Promise<X509Certificate> {
+async function fetchCertificate({ hosts }: ClusterPlan, at: Address, servername: string): Promise<X509Certificate> {
   const signal = AbortSignal.timeout(probeTimeoutMs);
-  const socket = net.connect({ ...at, signal }).on("error", () => {}); // `once` reports it
+  const socket = addAbortSignal(signal, probeSocket(hosts)).on("error", () => {}); // `once` reports it
+  await once(socket.connect(at.port, at.host), "connect");
   socket.write(sslRequest);
   await once(socket, "data", { signal });
   // The certificate container has verified the chain, against a CA that this machine need not have.
@@ -43,7 +45,7 @@ const probe: Probe<readonly (readonly [address: string, X509Certificate | NoAnsw
     if (name === undefined) return [];
     return Promise.all(
       clientEndpoints(plan).map(
-        async (at) => [hostAndPort(at), await fetchCertificate(at, name).catch(noAnswer)] as const,
+        async (at) => [hostAndPort(at), await fetchCertificate(plan, at, name).catch(noAnswer)] as const,
       ),
     );
   },

@@ -42,7 +42,7 @@ export const clientProbe: Probe<ClientResults> = {
     const password = secrets.owner as string | undefined; // other roles may have no password
     const statement_timeout = probeTimeoutMs; // overrides the database's own setting
     const client = {
-      ...probeClientConfig(reachableHost, plan.port),
+      ...probeClientConfig(plan, reachableHost, plan.port),
       statement_timeout,
       user: owner,
       database,

@@ -53,6 +53,7 @@ const hosts = {
   },
   address: {
     text: "The IP address at which the other hosts and the clients reach this host.",
+    placeholder: "192.0.2.#",
     schema: v.pipe(
       v.string("is not text"),
       v.check((address) => isIP(address) === 4, "is not an IPv4 address"),
@@ -60,7 +61,22 @@ const hosts = {
     ),
     required: true,
   },
-  docker: { text: "The address of the host's Docker Engine.", schema: engineSchema, required: true },
+  docker: {
+    text: "The address of the host's Docker Engine.",
+    placeholder: "unix:///dev/null/unknown-#",
+    schema: engineSchema,
+    required: true,
+  },
+  hostKey: {
+    text: "The public key of the host's ssh server, for an ssh:// address in `docker`. No other key is accepted. Needs OpenSSH 8.5 or newer.",
+    placeholder: "ssh-ed25519 AAAAunknown#",
+    schema: v.pipe(
+      v.string("is not text"),
+      v.regex(/^[\w@.-]+ AAAA[\w+/=]+( .*)?\s*$/, "is not a public key in OpenSSH's format"),
+      v.description("the content of /etc/ssh/ssh_host_ed25519_key.pub: ssh-ed25519 AAAAC3Nz…"),
+    ),
+    otherwise: "your `known_hosts`",
+  },
   site: {
     text: "The host's site, such as a data centre. Of two sites, one replicates asynchronously from the other. See [Disaster recovery](../how-to/disaster-recovery.md).",
     schema: hostNameSchema,
@@ -184,6 +200,7 @@ export const clusterKeys = {
   },
   dnsName: {
     text: "The DNS name that clients on other machines connect to. It is added to the cluster's certificate; you create the DNS record yourself. With `hosts`, the name must resolve to the addresses of all hosts, and is used in the connection strings.",
+    placeholder: "unknown-#.invalid",
     schema: dnsNameSchema,
   },
   port: {
@@ -198,6 +215,7 @@ export const clusterKeys = {
   },
   publishAddress: {
     text: "The host address on which `port` and `readOnlyPort` are published. `0.0.0.0` opens them to every network, and Docker bypasses host firewalls such as ufw.",
+    placeholder: "192.0.2.#",
     schema: addressSchema,
     default: "127.0.0.1",
   },

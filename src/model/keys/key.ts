@@ -22,6 +22,8 @@ export interface Key {
   readonly mode?: Mode;
   /** The value must be encrypted, with `pulumi config set --secret`. */
   readonly secret?: true;
+  /** Set if a program may pass an output: a valid value that stands for an unknown one. `#` becomes a number. */
+  readonly placeholder?: string;
   /** The TypeScript type for components/args.ts, if it can't be derived from `schema`. */
   readonly type?: string;
 }

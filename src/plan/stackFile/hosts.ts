@@ -1,4 +1,4 @@
-import { clientHost, describeAllowedHosts, type Hosts, maxNodesPerHost } from "../../model/addresses.ts";
+import { clientHost, describeAllowedHosts, type Hosts, maxNodesPerHost, withHostKey } from "../../model/addresses.ts";
 import { type HostSpec, type NodeSpec, nodesWithClusterVersion } from "../../model/clusterSpec.ts";
 import type { Section } from "../../model/keys/section.ts";
 import { sitesOf } from "../../model/sites.ts";
@@ -18,10 +18,12 @@ export function readHosts(root: Section<typeof keys>, publishAddress: string): H
       if (first === section || section.get(key) === undefined) continue;
       section.refuse(key, `is the same as ${first!.at(key)}`, "a value that no other host has");
     }
+    const [docker, hostKey] = [section.required("docker", ""), section.read("hostKey")];
+    if (hostKey && docker.startsWith("tcp://")) section.refuse("hostKey", "is set without ssh", "no value");
     return {
       name: section.required("name", ""),
       address: section.required("address", ""),
-      docker: section.required("docker", ""),
+      docker: withHostKey(docker, hostKey),
       ...(hasSites && { site: section.required("site", "") }),
       ...(section.read("role") === "client" && { role: "client" }),
     };

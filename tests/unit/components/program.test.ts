@@ -5,20 +5,33 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as pulumi from "@pulumi/pulumi";
 import { afterEach, expect, test, vi } from "vitest";
-import { refuseUnresolvedArgs } from "../../../components/declaration.ts";
 import { refuseEngineMismatch } from "../../../components/dockerEngine.ts";
+import { Inputs, unknownOutput } from "../../../components/inputs.ts";
 import { abort } from "../../../components/runtime.ts";
+import { redact, secretValues } from "../../../src/util/redact.ts";
 import { MockEngine } from "../../support/mockEngine.ts";
 
 afterEach(() => vi.unstubAllEnvs());
 
-test("outputs and promises are refused as arguments, except for secrets", () => {
-  const check = (args: object) => () => refuseUnresolvedArgs(args, ["backupPassphrase"], "db");
+test("outputs and promises are refused where they would decide which resources exist", () => {
+  const check = (args: object) => () => new Inputs(args, "db");
   const output = pulumi.output("x");
   expect(check({ databases: Promise.resolve([]) })).toThrow(/databases\n +is an output or a promise/);
   expect(check({ nodes: [{ name: output }] })).toThrow(/nodes\[0]\.name\n +is an output/);
   expect(check({ backupPassphrase: `${output}` })).toThrow(/backupPassphrase\n +has an output in a template string/);
   expect(check({ backupPassphrase: output, nodes: [{ name: "pg-1" }], port: undefined })).not.toThrow();
+});
+
+test("a value that is derived from an unknown or a secret input is unknown or secret too", async () => {
+  vi.stubEnv(secretValues, "");
+  const hosts = [{ address: unknownOutput(), docker: Promise.resolve("ssh://a") }];
+  const inputs = new Inputs({ hosts, allow: pulumi.secret(["10.1.1.1", "10.1.1.12"]) }, "db");
+  await inputs.resolve();
+  const { address, docker } = inputs.args.hosts[0]!;
+  const [unknown, plain, secret] = inputs.mark([`bind ${address}`, docker, "acl 10.1.1.12/32"]) as never[];
+  expect(await (unknown! as { isKnown: Promise<boolean> }).isKnown).toBe(false);
+  expect([plain, await pulumi.isSecret(secret!)]).toEqual(["ssh://a", true]);
+  expect(redact("from 10.1.1.12")).toBe("from [secret]");
 });
 
 test("with Pulumi's mocks, a cluster has its outputs, and contacts no Docker Engine", () => {

@@ -27,7 +27,7 @@ const loggingModes = ["stdout", "stderr", "stdoutAndStderr", "none"] as const;
  * `command:local:Command`: runs a local command on create, update, and delete.
  *
  * A failed create is not recorded and a failed update keeps the old inputs, so the next `up` runs it again. Changing
- * `triggers` replaces the resource; that rule is in the SDK (`replaceOnChanges`), not in the provider.
+ * `triggers` replaces the resource.
  */
 const localCommand: Resource = {
   schema: {
@@ -38,7 +38,7 @@ const localCommand: Resource = {
       delete: string(),
       environment: map(string()),
       stdin: string(),
-      triggers: list(json()),
+      triggers: list(json(), { forceNew: true }),
       dir: string(),
       interpreter: list(string()),
       logging: string({ refuse: oneOf(loggingModes) }),

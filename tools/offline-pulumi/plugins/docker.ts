@@ -1,3 +1,4 @@
+import { addressOfProvider } from "../../../src/docker/ssh.ts";
 import {
   docker as client,
   fromLabelMap,
@@ -153,11 +154,11 @@ async function removeWhenUnused(what: string, inUse: RegExp, remove: () => Promi
 
 export const docker: ProviderDefinition = {
   resources: [network, volume, remoteImage, container],
-  // The last two are ignored. The official plugin also pings the Engine despite that setting, except over ssh.
+  // Of `sshOpts`, only a host key counts. Like the official plugin, this pings the Engine despite `disableDockerDaemonCheck`, except over ssh.
   config: { host: string(), disableDockerDaemonCheck: string(), sshOpts: string() },
-  async configure({ host }) {
+  async configure({ host, sshOpts }) {
     if (!host || typeof host !== "string") return;
-    useEngine(host);
+    useEngine(addressOfProvider({ host, sshOpts }));
     if (host.startsWith("ssh://")) return;
     await request("failed to connect to any docker daemon", async () => (await client()).ping());
   },

@@ -23,7 +23,7 @@ async function loadX509(): Promise<typeof x509> {
   return import("@peculiar/x509");
 }
 
-/** `tls:index/privateKey:PrivateKey`, without the official plugin's OpenSSH outputs and fingerprints. */
+/** `tls:index/privateKey:PrivateKey`, without the official plugin's `privateKeyOpenssh` and fingerprints. */
 const privateKey: Resource = {
   schema: {
     token: "tls:index/privateKey:PrivateKey",
@@ -36,6 +36,7 @@ const privateKey: Resource = {
       privateKeyPem: string({ secret: true }),
       privateKeyPemPkcs8: string({ secret: true }),
       publicKeyPem: string(),
+      publicKeyOpenssh: string(),
     },
     idInOutputs: true,
     coarseDiff: true,
@@ -50,10 +51,18 @@ const privateKey: Resource = {
       privateKeyPem: key.export({ type: "sec1", format: "pem" }) as string,
       privateKeyPemPkcs8: key.export({ type: "pkcs8", format: "pem" }) as string,
       publicKeyPem: publicKey.export({ type: "spki", format: "pem" }) as string,
+      publicKeyOpenssh: toOpenssh(publicKey.export({ type: "spki", format: "der" }).subarray(-65)),
     };
     return { id: sha1(publicKey.export({ type: "spki", format: "der" })), outputs };
   },
 };
+
+/** RFC 5656, section 3.1. */
+function toOpenssh(point: Buffer): string {
+  const type = "ecdsa-sha2-nistp256";
+  const fields = [Buffer.from(type), Buffer.from("nistp256"), point];
+  return `${type} ${Buffer.concat(fields.flatMap((each) => [Buffer.of(0, 0, 0, each.length), each])).toString("base64")}\n`;
+}
 
 /** A distinguished name, and the names and addresses that a certificate is valid for. */
 const subjectInputs: Fields = {

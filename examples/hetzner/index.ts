@@ -1,0 +1,73 @@
+import * as hcloud from "@pulumi/hcloud";
+import * as pulumi from "@pulumi/pulumi";
+import * as tls from "@pulumi/tls";
+import { PostgresCluster } from "postgres-cluster";
+
+// A new image replaces its server. Edit one line for each `pulumi up`.
+const images = {
+  a: "debian-13",
+  b: "debian-13",
+  c: "debian-13",
+};
+
+const login = new hcloud.SshKey("login", { publicKey: new pulumi.Config().require("sshPublicKey") });
+
+const ipRange = "10.92.0.0/24";
+const network = new hcloud.Network("db", { ipRange });
+const subnet = new hcloud.NetworkSubnet("db", {
+  networkId: network.id.apply(Number),
+  type: "cloud",
+  networkZone: "eu-central",
+  ipRange,
+});
+
+// The firewall applies to the public addresses. PostgreSQL listens only in the private network.
+const firewall = new hcloud.Firewall("db", {
+  rules: [{ direction: "in", protocol: "tcp", port: "22", sourceIps: ["0.0.0.0/0", "::/0"] }],
+});
+
+// No two servers share a physical machine.
+const group = new hcloud.PlacementGroup("db", { type: "spread" });
+
+function createHost(name: string, image: string) {
+  // The key is created here, so that even the first login can verify the server.
+  const hostKey = new tls.PrivateKey(`${name}-ssh`, { algorithm: "ECDSA", ecdsaCurve: "P256" });
+  const cloudConfig = pulumi.jsonStringify({
+    ssh_keys: { ecdsa_private: hostKey.privateKeyPem, ecdsa_public: hostKey.publicKeyOpenssh },
+    // After a reboot, Docker may start before the private address exists.
+    bootcmd: ["sysctl -w net.ipv4.ip_nonlocal_bind=1"],
+    package_update: true,
+    packages: ["docker.io", "docker-cli", "apparmor"],
+  });
+  const server = new hcloud.Server(
+    name,
+    {
+      image,
+      serverType: "cpx22",
+      location: "nbg1",
+      sshKeys: [login.id],
+      firewallIds: [firewall.id.apply(Number)],
+      placementGroupId: group.id.apply(Number),
+      userData: pulumi.interpolate`#cloud-config\n${cloudConfig}`,
+    },
+    { ignoreChanges: ["sshKeys", "userData"] }, // an edit of these would replace all servers
+  );
+  const link = new hcloud.ServerNetwork(name, { serverId: server.id.apply(Number), subnetId: subnet.id });
+  return {
+    name,
+    address: link.ip,
+    docker: pulumi.interpolate`ssh://root@${server.ipv4Address}`,
+    hostKey: hostKey.publicKeyOpenssh,
+  };
+}
+
+const hosts = Object.entries(images).map(([name, image]) => createHost(name, image));
+
+const db = new PostgresCluster("db", {
+  mode: "quorum",
+  hosts,
+  nodes: hosts.map(({ name }) => ({ name: `pg-${name}`, host: name })),
+  allow: [subnet.ipRange],
+});
+
+export const { connectionString, caCertificate, changes } = db;
