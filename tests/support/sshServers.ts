@@ -35,13 +35,22 @@ export class SshServers implements Disposable {
 
   /** The server also starts whenever its host boots. */
   async install(host: number): Promise<void> {
+    await this.loadImage(host);
+    await this.start(host);
+  }
+
+  async loadImage(host: number): Promise<void> {
     await buildImage(engineAt(), { name: image, build: { context: join(import.meta.dirname, "sshServer") } }, () => {});
     const engine = engineAt(this.hosts.docker(host));
     await text(await engine.loadImage(await engineAt().getImage(image).get()));
-    const server = await engine.createContainer({
+  }
+
+  /** `hostKey`: a private ECDSA key, instead of that in the image. */
+  async start(host: number, hostKey = ""): Promise<void> {
+    const server = await engineAt(this.hosts.docker(host)).createContainer({
       name: "sshd",
       Image: image,
-      Env: [`AUTHORIZED_KEY=${readFileSync(`${this.folder}/key.pub`, "utf8")}`],
+      Env: [`AUTHORIZED_KEY=${readFileSync(`${this.folder}/key.pub`, "utf8")}`, `HOST_KEY=${hostKey}`],
       HostConfig: {
         NetworkMode: "host",
         Binds: [`${new URL(this.hosts.docker(host)).pathname}:/run/docker.sock`],

@@ -6,5 +6,6 @@ RUN apt-get update \
  && useradd --create-home deploy \
  && mkdir -p /run/sshd /home/deploy/.ssh
 CMD echo "$AUTHORIZED_KEY" > /home/deploy/.ssh/authorized_keys \
+ && if [ -n "$HOST_KEY" ]; then echo "$HOST_KEY" > /etc/ssh/ssh_host_ecdsa_key; rm -f /etc/ssh/*.pub; fi \
  && groupmod --non-unique --gid "$(stat -c %g /run/docker.sock)" deploy \
  && exec /usr/sbin/sshd -D -e

@@ -1,0 +1,149 @@
+import { cpSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { parse } from "yaml";
+import { surveyMachines } from "../../../../src/operations/machines/survey.ts";
+import { planCluster } from "../../../../src/plan/planCluster.ts";
+import { validateSpec } from "../../../../src/plan/stackFile/validate.ts";
+import { projectDir } from "../../../../src/util/project.ts";
+import { startBucketOutside } from "../../../support/bucket.ts";
+import { environmentOfCopy } from "../../../support/environment.ts";
+import { Folder } from "../../../support/folder.ts";
+import { pack } from "../../../support/pack.ts";
+import { startCloud } from "./cloud.ts";
+
+/**
+ * examples/hetzner on simulated servers. Its commands have no Docker Engine, no known_hosts, and no route to the servers' network
+ * except by ssh. The tests build on each other.
+ */
+const resources = new AsyncDisposableStack();
+const folder = resources.use(new Folder());
+const { name } = folder;
+let cloud: Awaited<ReturnType<typeof startCloud>>;
+
+const { PULUMI_HOME } = environmentOfCopy();
+const inProgram = (script: string) =>
+  `cd app; export PULUMI_HOME=${PULUMI_HOME} DOCKER_HOST=unix:///nonexistent; . ../env; exec 2>&1; ${script}`;
+const run = (script: string) => folder.shell(inProgram(script));
+const refusal = (script: string) => folder.refusal(inProgram(script));
+const up = "pulumi up --yes --skip-preview";
+const command = (verb: string, options = "") => `npx postgres-cluster ${verb} --stack ${name}-db ${options}`;
+const sql = async (statement: string) =>
+  (await run(command("psql", `-- -Atqc '${statement}'`))).trim().split("\n").at(-1);
+const edit = (from: string, to: string) => folder.edit("app/index.ts", [from, to]);
+const setImage = (hosts: string, image: string) => run(`sed -i -E 's/^(  [${hosts}]): .*/\\1: "${image}",/' index.ts`);
+const secret = "203.0.113.77";
+
+beforeAll(async () => {
+  const tarball = await pack(folder.path);
+  await folder.shell(`mkdir app; cd app; export PULUMI_HOME=${PULUMI_HOME}
+    (eval "$(npm run -s --prefix ${projectDir} env)"; pulumi new ${projectDir}/examples/hetzner --generate-only --yes)
+    npm install --no-audit ${tarball}; npx postgres-cluster env > ../env`);
+  cloud = await startCloud(resources, join(folder.path, "cloud.sock"));
+});
+afterAll(() => resources.disposeAsync());
+
+test("the example has the types of @pulumi/hcloud, and runs under Pulumi's mocks", async () => {
+  await run(`${projectDir}/node_modules/.bin/tsc --noEmit --strict --skipLibCheck --module nodenext index.ts`);
+  folder.write({
+    "app/mocked.mjs": `import { runtime } from "@pulumi/pulumi";
+      function newResource({ type, name, inputs }) {
+        if (type.endsWith("PostgresCluster")) console.log("registered", inputs.mode);
+        const ip = "10.92.0." + name.charCodeAt(0);
+        return { id: "1", state: { ...inputs, ip, ipv4Address: ip, publicKeyOpenssh: "ssh-ed25519 AAAAx", result: "mocked" } };
+      }
+      await runtime.setMocks({ newResource, call: () => ({}) }, "app", "dev");
+      runtime.setConfig("app:sshPublicKey", "any");
+      (await import("./index.ts")).connectionString.apply(console.log);`,
+  });
+  expect(await run("node mocked.mjs")).toMatch(/registered quorum.*app:mocked@10.92.0.97:5440,10.92.0.98/s);
+});
+
+test("the first preview lists every resource; one `up` creates them; the next preview is clean", async () => {
+  cpSync(join(import.meta.dirname, "hcloud.ts"), join(folder.path, "app/hcloud.ts"));
+  edit("@pulumi/hcloud", "./hcloud.ts");
+  edit("root@", "deploy@");
+  // Only the post-deploy hook writes that file.
+  const dependent = `new local.Command("app", { create: "test -e .postgres-cluster/${name}-db/ca.crt" }, { dependsOn: db });`;
+  edit("export const", `import { local } from "@pulumi/command";\n${dependent}\nexport const`);
+  edit("subnet.ipRange]", `subnet.ipRange, pulumi.secret("${secret}")]`);
+  await run(`npm uninstall --no-audit @pulumi/hcloud; pulumi stack init ${name}; pulumi config set sshPublicKey any`);
+  const preview = await run("pulumi preview --diff");
+  expect(preview).toMatch(/Not known yet: hosts\[0\].address.*These checks wait/s);
+  const update = await run(up);
+  expect(update).toContain("replication works");
+  expect(update).toContain(`${/(\d+) to create/.exec(preview)![1]} created`);
+  expect(preview + update + (await run("pulumi stack export"))).not.toMatch(
+    new RegExp(`${secret}|192\\.0\\.2\\.|unknown-\\d`),
+  );
+  await run("pulumi preview --expect-no-changes");
+  await sql("create table t as select 42");
+});
+
+test("a machine that is not ready postpones a preview's checks, and ends an update with the cause", async () => {
+  vi.stubEnv("POSTGRES_CLUSTER_BOOT_TIMEOUT", "2");
+  const { config } = parse(await run(`cat .postgres-cluster/${name}-db/declared.yaml`));
+  const [{ docker, hostKey }, other] = config["postgres-cluster:hosts"];
+  const say = vi.fn();
+  const survey = (host: object, ifSilent: "wait" | "postpone" = "wait") => {
+    const config = {
+      mode: "async",
+      hosts: [{ name: "a", site: "x", address: "10.92.0.9", ...host }],
+      nodes: [{ name: "pg", host: "a" }],
+    };
+    const plan = planCluster(validateSpec({ stack: name, config, secure: [] }));
+    return surveyMachines(plan, { resources: [], prefix: "", unknown: [], ifSilent, say });
+  };
+  await expect(survey({ docker })).rejects.toThrow("Set its `hostKey`");
+  await expect(survey({ docker, hostKey: other.hostKey })).rejects.toThrow("within 2 s: it presents another key");
+  await expect(survey({ docker: `${docker}/run/none.sock`, hostKey })).rejects.toThrow("Docker is not running");
+  expect(say).toHaveBeenCalledWith(expect.stringContaining("Waiting for host a"));
+  expect(await survey({ docker: `${docker}:23` }, "postpone")).toMatchObject([{ generation: undefined }]);
+});
+
+test("a preview refuses to replace all machines, or the one with the only backups", async () => {
+  await setImage("abc", "next");
+  expect(await refusal("pulumi preview")).toContain("would replace the machines of all nodes (a, b, c)");
+  await setImage("ab", "debian-13");
+  expect(await refusal("pulumi preview")).toContain("has the only backups");
+  await setImage("c", "debian-13");
+});
+
+test("the primary's machine is replaced, and the backups move to a bucket from outputs", async () => {
+  const s3 = Object.entries(await startBucketOutside(resources, cloud.hosts)).map(
+    ([key, value]) => `${key}: pulumi.${key === "endpoint" ? "secret" : "output"}(${JSON.stringify(value)})`,
+  );
+  edit("  hosts,", `  hosts, backups: { s3: { ${s3} } }, s3SecretKey: "any",`);
+  await setImage("a", "next");
+  const preview = await run("pulumi preview");
+  expect(preview).toContain("Host a gets a new machine");
+  expect(preview + (await run(`${up}; pulumi stack export`))).not.toContain(cloud.hosts.address(250));
+  expect(await sql("table t")).toBe("42");
+  expect(cloud.leftovers).toEqual([[]]);
+});
+
+test("a machine that is deleted before its replacement is released first, and its successor may have its address", async () => {
+  edit("{ ignoreChanges:", "{ deleteBeforeReplace: true, ignoreChanges:");
+  await setImage("a", "last");
+  expect(await run(up)).toContain("replication works");
+  expect(cloud.leftovers).toEqual([[], []]);
+  await run("pulumi preview --expect-no-changes");
+});
+
+test("a machine that is lost is replaced", async () => {
+  const { config } = parse(await run(`cat .postgres-cluster/${name}-db/declared.yaml`));
+  cloud.lose(Number(config["postgres-cluster:hosts"][2].address.split(".")[3]));
+  await setImage("c", "next");
+  expect(await run("pulumi up --yes")).toContain("replication works");
+});
+
+test("commands find the cluster, also in a checkout that has not deployed it", async () => {
+  expect(await run(command("drain", "--host b"))).toContain("Host b is drained");
+  expect(await run(`rm -r .postgres-cluster/${name}-db; ${command("status")}`)).toContain("Note drain: b");
+});
+
+test("`destroy` removes the cluster before the machines, although one of them is gone", async () => {
+  cloud.lose([...cloud.servers.keys()][0]!);
+  expect(await run("pulumi destroy --yes --skip-preview")).toContain("the machine does not answer");
+  expect([cloud.servers.size, cloud.leftovers.flat()]).toEqual([0, []]);
+});
