@@ -52,7 +52,13 @@ export const features: Readonly<Record<string, readonly string[]>> = {
   ],
   nemesis: [...elections, ...connections],
   nodes: src("cluster/nodes/**", "image/node/**"),
-  pulumi: [...deployment, "tools/offline-pulumi/**", "src/pulumi/**"],
+  pulumi: [
+    ...deployment,
+    "tools/offline-pulumi/**",
+    "src/pulumi/**",
+    "src/operations/machines/**",
+    "examples/hetzner/**",
+  ],
   restore: [...backups, "src/operations/restore/**", "docs/how-to/restore.md"],
   security: [
     "components/credentials.ts",
