@@ -17,6 +17,7 @@ import { blockedReplayContestants } from "./blockedReplay.ts";
 import { HandMadeCluster, type ReferenceCluster } from "./byHand.ts";
 import { hostContestants } from "./hosts.ts";
 import { importContestants } from "./import.ts";
+import { inputsBenchmark } from "./inputs.ts";
 import { maintenanceBenchmark } from "./maintenance.ts";
 import { poolContestants } from "./pool.ts";
 import { releaseBenchmark, releaseHostBenchmark } from "./release.ts";
@@ -115,6 +116,7 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
     },
   },
   maintenance: maintenanceBenchmark,
+  inputs: inputsBenchmark,
   recovery: recoveryBenchmark,
   "large-archive": largeArchiveBenchmark,
   status: statusBenchmark,
