@@ -11,7 +11,7 @@ import { UserError } from "../../util/userError.ts";
 /** The machine behind one of a program's `hosts`. */
 export interface Machine {
   readonly host: string;
-  /** Rises whenever the host's Docker resources have to be created anew. Undefined if a preview cannot tell. */
+  /** Rises whenever the host's Docker resources have to be recreated. Undefined if a preview cannot tell. */
   readonly generation: number | undefined;
   /** Whether the host had another machine before. */
   readonly isReplaced: boolean;

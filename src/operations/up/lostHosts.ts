@@ -20,7 +20,7 @@ export async function findLostHosts(
   return (await Promise.all(perHost)).flat();
 }
 
-/** Without a quorum, etcd admits no new member. Starting it anew may lose commits, so the operator does that. */
+/** Without a quorum, etcd admits no new member. Reinitialising etcd may lose commits, so the operator does that. */
 const etcdQuorum = editGuard("whether etcd can admit the new hosts", async ({ applied: { plan: old }, plan }) => {
   const replaced = old.hosts.filter(({ name, docker }) => findHost(plan.hosts, name)?.docker !== docker);
   if (replaced.length < 2) return pass();
