@@ -1,10 +1,11 @@
 import type { Deployment } from "../../cluster/guard.ts";
-import { findPingError, hasNodeContainers } from "../../docker/clusterContainers.ts";
-import { engineAt } from "../../docker/engine.ts";
-import { repositoriesOf } from "../../features/backups/services.ts";
+import { containerOf, findUnreachableHosts, hasNodeContainers } from "../../docker/clusterContainers.ts";
+import { ignoreNotRunning } from "../../docker/container.ts";
+import { Shell } from "../../docker/shell.ts";
+import { type BackupService, repositoriesOf } from "../../features/backups/services.ts";
 import { gather } from "../../health/gather.ts";
-import { allHosts, findHost, splitHostKey } from "../../model/addresses.ts";
-import { type ClusterPlan, clientScope, containerPlanOf } from "../../model/clusterPlan.ts";
+import { allHosts, findHost, serviceAddress, splitHostKey } from "../../model/addresses.ts";
+import { type ClusterPlan, clientScope, containerPlanOf, containersWithRole } from "../../model/clusterPlan.ts";
 import type { HostSpec } from "../../model/clusterSpec.ts";
 import { siteOf } from "../../model/sites.ts";
 import { renderChanges } from "../../plan/changes/review.ts";
@@ -52,15 +53,24 @@ async function findHarm(plan: ClusterPlan, replaced: readonly HostSpec[]): Promi
   const advice = "Edit one machine for each `pulumi up`, or keep them with `ignoreChanges`.";
   if (clientScope(plan).nodes.every(isAffected))
     return `this would replace the machines of all nodes (${names}) at once, and lose the database. ${advice}`;
+  const unreachable = await findUnreachableHosts(plan);
   const running = [];
-  for (const { name, docker } of replaced)
-    if (!(await findPingError(engineAt(docker))) && (await hasNodeContainers(plan.stack, docker))) running.push(name!);
+  for (const { name, docker } of replaced) {
+    if (!unreachable.has(name)) {
+      if (await hasNodeContainers(plan.stack, docker)) running.push(name!);
+    } else if (!(await isConfirmedDown(plan, name!))) {
+      return `host ${name} would get a new machine, but may still be in service: it is unreachable from here (${unreachable.get(name)}), and no other host confirms that it is down. Restore your connection to it first.`;
+    }
+  }
   const [host] = running;
-  if (host === undefined) return undefined;
-  if (replaced.length > 1)
+  if (host !== undefined && replaced.length > 1)
     return `this would replace the machines of hosts ${names} at once, which can stop writes. ${advice}`;
-  if (plan.backups && repositoriesOf(plan).every((each) => each.host === host && !each.repository.s3))
-    return `the machine of host ${host} would be replaced, and has the only backups. First set \`backups.s3\` or \`backups.second\`.`;
+  // A machine that is down may only be switched off, and still have the repository on its disk.
+  const isLost = (each: BackupService) =>
+    !each.repository.s3 && findHost(replaced, each.host) && (each.host === host || unreachable.has(each.host));
+  if (plan.backups && repositoriesOf(plan).every(isLost))
+    return `the machine of host ${plan.backups.host} would be replaced, and has the only backups. Unless that machine is lost, first set \`backups.s3\` or \`backups.second\`.`;
+  if (host === undefined) return undefined;
 
   await using connections = new Connections();
   const { clientHosts, backups, ...database } = plan;
@@ -75,4 +85,19 @@ async function findHarm(plan: ClusterPlan, replaced: readonly HostSpec[]): Promi
   return list.length > 0
     ? `the machine of host ${host} would be replaced.\n${renderChanges({ list }).trimEnd()}`
     : undefined;
+}
+
+/** Whether other hosts report that they cannot connect to a host's etcd member, and none reports that it can. */
+async function isConfirmedDown(plan: ClusterPlan, host: string): Promise<boolean> {
+  const arbiters = containersWithRole(plan, "arbiter");
+  const etcd = serviceAddress(plan.hosts, arbiters.find((each) => each.host === host)!, "etcd");
+  const attempts = arbiters
+    .filter((each) => each.host !== host)
+    .map(({ name }) =>
+      Shell.in(containerOf(plan, name))
+        .run('timeout 3 bash -c ": > /dev/tcp/$1/$2"', etcd.host, `${etcd.port}`)
+        .catch(ignoreNotRunning),
+    );
+  const reports = (await Promise.all(attempts)).filter((each) => each !== undefined);
+  return reports.length > 0 && reports.every(({ exitCode }) => exitCode !== 0);
 }

@@ -2,6 +2,7 @@ import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { parse } from "yaml";
+import { engineAt } from "../../../../src/docker/engine.ts";
 import { surveyMachines } from "../../../../src/operations/machines/survey.ts";
 import { planCluster } from "../../../../src/plan/planCluster.ts";
 import { validateSpec } from "../../../../src/plan/stackFile/validate.ts";
@@ -107,6 +108,18 @@ test("a preview refuses to replace all machines, or the one with the only backup
   await setImage("ab", "debian-13");
   expect(await refusal("pulumi preview")).toContain("has the only backups");
   await setImage("c", "debian-13");
+});
+
+test("a machine that only this checkout cannot reach does not count as lost", async () => {
+  const { config } = parse(await run(`cat .postgres-cluster/${name}-db/declared.yaml`));
+  const number = Number(config["postgres-cluster:hosts"][1].address.split(".")[3]);
+  const sshd = engineAt(cloud.hosts.docker(number)).getContainer("sshd");
+  await sshd.stop({ t: 0 });
+  await setImage("b", "next");
+  expect(await refusal("pulumi preview")).toContain("host b would get a new machine, but may still be in service");
+  await setImage("b", "debian-13");
+  await sshd.start();
+  await expect.poll(() => run(command("status")), { timeout: 60_000 }).toContain("(quorum): healthy");
 });
 
 test("the primary's machine is replaced, and the backups move to a bucket from outputs", async () => {
