@@ -61,14 +61,16 @@ async function observeBackups(plan: ClusterPlan): Promise<Partial<Evidence>> {
   return { backupService, backups, secondBackups, backupStandby };
 }
 
-function examineStandby({ plan, backupStandby = [] }: Evidence): Finding[] {
-  // The container check reports one that is not running.
-  const failing =
-    "noAnswer" in backupStandby
-      ? undefined
-      : backupStandby.find(({ failures = 0 }) => failures > limits.backupFailures);
+function examineStandby({ plan, containers, backupStandby = [] }: Evidence): Finding[] {
+  const log = logsCommand(plan.stack, "backup-standby");
+  if ("noAnswer" in backupStandby) {
+    // The container check reports one that is not running.
+    const isRunning = containers["backup-standby"]?.state === "running";
+    return isRunning ? [unknown("backup", backupStandby.noAnswer, log, "backup-standby")] : [];
+  }
+  const failing = backupStandby.find(({ failures = 0 }) => failures > limits.backupFailures);
   if (!failing) return [];
-  const remedy = `its host must reach the bucket too. For details: ${logsCommand(plan.stack, "backup-standby")}`;
+  const remedy = `its host must reach the bucket too. For details: ${log}`;
   return [needing(fail("backup", `could not take over: ${failing.fault}`, remedy, "backup-standby"), "repository")];
 }
 

@@ -33,7 +33,10 @@ async function readCopy(plan: ClusterPlan, arbiter: string): Promise<DrainMark |
   return result.stdout ? JSON.parse(result.stdout) : noMark;
 }
 
-/** Waits only for a majority of the hosts, or for all that are not drained. Leaves out a host that was removed or replaced. */
+/**
+ * Waits only for a majority of the hosts, or for all that are not drained. Leaves out a host that was removed or replaced. If no
+ * arbiter answers, no host counts as drained: the cluster is down then, `status` checks every host, and `up` needs them all.
+ */
 export async function readDrainMark(plan: ClusterPlan): Promise<DrainMark> {
   if (!isMultiHost(plan)) return noMark;
   const pending = new Set(containersWithRole(plan, "arbiter"));

@@ -1,5 +1,5 @@
 import { containerOf, engineOf, findPingError } from "../../docker/clusterContainers.ts";
-import { type Container, ignoreNotRunning } from "../../docker/container.ts";
+import { type Container, HostUnreachable, ignoreNotRunning } from "../../docker/container.ts";
 import { readDrainMark, writeDrainMark } from "../../features/drain/mark.ts";
 import { undrainCommand, withoutDrainedHosts } from "../../features/drain/runtime.ts";
 import { gather } from "../../health/gather.ts";
@@ -7,7 +7,8 @@ import { allHosts, describeAllowedHosts, findHost } from "../../model/addresses.
 import { type ClusterPlan, clientScope } from "../../model/clusterPlan.ts";
 import type { HostSpec } from "../../model/clusterSpec.ts";
 import { internalRoles } from "../../model/keys/schemas.ts";
-import { Connections } from "../../postgres/connections.ts";
+import { Connections, ServerUnavailable } from "../../postgres/connections.ts";
+import { isServerDown } from "../../postgres/readings.ts";
 import { sendSignal } from "../../postgres/reloadFiles.ts";
 import { createProgress, say } from "../../util/progress.ts";
 import { untilOrTimeout } from "../../util/until.ts";
@@ -71,14 +72,18 @@ async function awaitTransactions(plan: ClusterPlan, host: HostSpec, connections:
   let open: string[] = [];
   const haveEnded = async () => {
     const perNode = plan.nodes.map(async (node) => {
-      const result = await connections.useIfUp(containerOf(plan, node.name), (client) =>
-        client.query(transactionsQuery, [
-          internalRoles,
-          (performance.now() - start) / 1000,
-          node.host === host.name ? null : host.address,
-        ]),
-      );
-      return result?.rows.map(({ session }) => `${session} on ${node.name}`) ?? [];
+      const client = node.host === host.name ? null : host.address;
+      try {
+        const { rows } = await connections.use(containerOf(plan, node.name), (each) =>
+          each.query(transactionsQuery, [internalRoles, (performance.now() - start) / 1000, client]),
+        );
+        return rows.map(({ session }) => `${session} on ${node.name}`);
+      } catch (error) {
+        if (isServerDown(error) || error instanceof HostUnreachable) return [];
+        // A server that is full or slow may have transactions.
+        if (error instanceof ServerUnavailable) return [`any on ${node.name}, which does not answer`];
+        throw error;
+      }
     });
     open = (await Promise.all(perNode)).flat();
     return open.length === 0 || undefined;

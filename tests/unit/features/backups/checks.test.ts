@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { archiveSlot } from "../../../../src/cluster/config/settings.ts";
 import type { ScopeBackups } from "../../../../src/features/backups/readBackups.ts";
-import { examineBackups } from "../../../../src/features/backups/runtime.ts";
+import { examineBackups, backups as feature } from "../../../../src/features/backups/runtime.ts";
 import type { Evidence } from "../../../../src/observe/evidence.ts";
 import { planCluster } from "../../../../src/plan/planCluster.ts";
 import { parseStackFile } from "../../../../src/plan/stackFile/fromFile.ts";
@@ -99,4 +99,15 @@ test("a gap in the WAL archive, as when backups were off, is no fault while the 
   expect(recovering).toMatchObject({ ok: true, detail: expect.stringMatching(/3 WAL files are missing.*under way/) });
   for (const more of [{}, { doing: "waits for the cluster" }, { doing: "full backup", fault: "it has failed" }])
     expect(examine({ ...gap, ...more })).toMatchObject([{ ok: false }]);
+});
+
+test("a standby backup container that runs but does not answer is not taken for a working one", () => {
+  const findingsIn = (state: string) =>
+    feature.examine!({
+      plan: { ...plan, backups: undefined },
+      containers: { "backup-standby": { state } },
+      backupStandby: { noAnswer: "timed out" },
+    } as unknown as Evidence);
+  expect(findingsIn("running")).toMatchObject([{ result: "unknown", node: "backup-standby", detail: "timed out" }]);
+  expect(findingsIn("exited")).toEqual([]);
 });
