@@ -1,10 +1,11 @@
 import { readFileSync } from "node:fs";
-import { commentMark } from "../plan/changes/review.ts";
+import { markOf } from "../plan/changes/review.ts";
 import { UserError } from "../util/userError.ts";
 
 export interface CommentOptions {
-  /** The output of `preview --markdown`. */
+  /** The output of `preview --markdown` or `copy --try --markdown`. */
   readonly file: string;
+  readonly topic?: string;
   /** GitHub: the pull request's source branch, as `owner:branch`. */
   readonly head?: string;
 }
@@ -17,16 +18,17 @@ interface Forge {
   readonly headers: Readonly<Record<string, string>>;
 }
 
-/** Posts a preview on its pull request, or updates the comment of an earlier run. The CI job's environment names the repository. */
-export async function comment({ file, head }: CommentOptions, env = process.env): Promise<number> {
+/** Posts a report on its pull request, or updates the comment of an earlier run. The CI job's environment names the repository. */
+export async function comment({ file, head, topic = "preview" }: CommentOptions, env = process.env): Promise<number> {
   // The file may come from a fork, so its own markers are removed: it must not choose which comment is replaced.
-  const body = `${commentMark}\n${readFileSync(file, "utf8").replaceAll(commentMark, "").trim()}`;
+  const mark = markOf(topic);
+  const body = `${mark}\n${readFileSync(file, "utf8").replaceAll(mark, "").trim()}`;
   const forge = env.GITLAB_CI ? gitlab(env) : await github(env, head);
   if (forge === undefined) {
     process.stderr.write(`${head} has no open pull request any more.\n`);
     return 0;
   }
-  const existingId = await findOwnComment(forge);
+  const existingId = await findOwnComment(forge, mark);
   const [method, url] = existingId ? [forge.update, forge.comment(existingId)] : ["POST", forge.comments];
   await callApi(forge.headers, method, url, { body });
   process.stderr.write(`The comment was ${existingId ? "updated" : "created"}.\n`);
@@ -63,11 +65,11 @@ async function github(env: NodeJS.ProcessEnv, head: string | undefined): Promise
 }
 
 /** Returns the ID of the comment that an earlier run has posted. */
-async function findOwnComment({ comments, headers }: Forge): Promise<number | undefined> {
+async function findOwnComment({ comments, headers }: Forge, mark: string): Promise<number | undefined> {
   for (let page = 1; ; page++) {
     const batch = await callApi(headers, "GET", `${comments}?per_page=100&page=${page}`);
     // A person may quote the marker, so the author must be a bot. GitLab's tokens can belong to persons too, so any author counts.
-    const own = batch.find(({ body, user }) => body.startsWith(commentMark) && (user?.type ?? "Bot") === "Bot");
+    const own = batch.find(({ body, user }) => body.startsWith(mark) && (user?.type ?? "Bot") === "Bot");
     if (own || batch.length < 100) return own?.id;
   }
 }

@@ -42,8 +42,13 @@ export function addDeployCommands({ program, verb, pulumiVerb, done }: Cli): voi
       if (against !== undefined) done(await previewAgainst(against, stack, format));
       else done(await preview({ stack: await requireStack(stack), format, diff, rest: command.args }));
     });
-  verb("comment", "Post a preview on its pull request, from a GitHub Actions or GitLab CI job.", "0 done; 1 an error.")
-    .requiredOption("--file <path>", "the output of `preview --markdown`")
+  verb("comment", "Post a report on its pull request, from a GitHub Actions or GitLab CI job.", "0 done; 1 an error.")
+    .requiredOption("--file <path>", "the output of `preview --markdown` or of `copy --try --markdown`")
+    .addOption(
+      new Option("--topic <name>", "a pull request has one comment on each topic")
+        .choices(["preview", "migration"])
+        .default("preview"),
+    )
     .option("--head <owner:branch>", "GitHub: the source branch of the pull request")
     .action(async (options) => done(await (await import("../comment.ts")).comment(options)));
 }

@@ -133,9 +133,10 @@ export function renderText(review: Review): string {
 }
 
 /** GitHub's limit for a comment, in characters. */
-const maxCommentLength = 65_536;
-/** The first line of the comment, by which a later push finds the comment to update. */
-export const commentMark = "<!-- postgres-cluster preview -->";
+export const maxCommentLength = 65_536;
+/** The first line of a comment, by which a later push finds the comment to update. Each topic has one comment. */
+export const markOf = (topic: string): string => `<!-- postgres-cluster ${topic} -->`;
+export const commentMark = markOf("preview");
 
 /**
  * Renders reviews as a pull request comment: one line for each stack, with the details collapsed. A comment that is too
@@ -168,14 +169,14 @@ function markdownParts(review: Review): string[] {
   ].filter(Boolean);
 }
 
-const collapsed = (title: string, body: string) =>
+export const collapsed = (title: string, body: string) =>
   body && `\n<details><summary>${escapeHtml(title)}</summary>\n\n${body}\n</details>\n`;
 
 const escapeHtml = (text: string) =>
   text.replace(/[&<>]/g, (character) => ({ "&": "&amp;", "<": "&lt;", ">": "&gt;" })[character]!);
 
 /** Wraps text in a code block whose fence is longer than any run of backticks in the text. */
-function fence(text: string, language = ""): string {
+export function fence(text: string, language = ""): string {
   const mark = "`".repeat(Math.max(3, longestBacktickRun(text) + 1));
   return `${mark}${language}\n${text.trimEnd()}\n${mark}\n`;
 }

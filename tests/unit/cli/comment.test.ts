@@ -67,6 +67,19 @@ test.each(["GitHub", "GitLab"])("%s: one comment, which later previews update", 
   expect(comments.slice(before).map(({ body }) => body)).toEqual([`${commentMark}\nsecond`]);
 });
 
+test("each topic has its own comment", async () => {
+  const env = { GITHUB_API_URL: api, GITHUB_REPOSITORY: "o/r", GITHUB_TOKEN: "t" };
+  comments = [];
+  await post("preview", env, "me:edit");
+  const file = join(folder, "migration.md");
+  for (const text of ["first", `${commentMark}\nsecond`]) {
+    writeFileSync(file, text);
+    await comment({ file, head: "me:edit", topic: "migration" }, env);
+  }
+  await post("next preview", env, "me:edit");
+  expect(comments.map(({ body }) => body.split("\n").at(-1))).toEqual(["next preview", "second"]);
+});
+
 test("a pull request that was closed meanwhile is not an error, but a failed request is", async () => {
   const env = { GITHUB_API_URL: api, GITHUB_REPOSITORY: "o/r", GITHUB_TOKEN: "t" };
   expect(await post("text", env, "me:gone")).toBe(0);
