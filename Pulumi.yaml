@@ -122,6 +122,9 @@ config:
   secondS3SecretKey:
     description: The same for `backups.second.s3`.
     default: ""
+  copies:
+    description: Masked copies of a database, for pull requests and laptops. They run on the host of the backups. See docs/how-to/copies.md.
+    default: {}
   monitoring:
     description: Exposes the cluster's metrics to Prometheus. `status` and `open` work without it. See docs/how-to/monitoring.md.
     default: {}

@@ -281,6 +281,21 @@ export interface ClusterArgs {
   readonly s3SecretKey?: pulumi.Input<string>;
   /** The same for `backups.second.s3`. */
   readonly secondS3SecretKey?: pulumi.Input<string>;
+  /** Masked copies of a database, for pull requests and laptops. They run on the host of the backups. See docs/how-to/copies.md. */
+  readonly copies?: {
+    /** The file in `configs/` that says how each column is masked. `copy --rules` drafts it. Allowed: a file in configs/: copies.yaml. */
+    readonly rules: string;
+    /** The database to copy. Allowed: lower-case letters, digits and _, not beginning with a digit, up to 63 characters. Default: the application's. */
+    readonly database?: string;
+    /** Days after which a copy deletes itself. Allowed: a whole number from 1 to 90. Default: `3`. */
+    readonly days?: number;
+    /** How many copies may exist at once. Allowed: a whole number from 1 to 100. Default: `10`. */
+    readonly max?: number;
+    /** The memory limit of each copy. Allowed: a size from 256MB to 1TB. Default: `1GB`. */
+    readonly memory?: string;
+    /** An existing folder on the Docker host for the base and the copies. On XFS or btrfs, they share their unchanged blocks. Allowed: an absolute path on the Docker host: /srv/copies. Default: a Docker volume. */
+    readonly folder?: string;
+  };
   /** Exposes the cluster's metrics to Prometheus. `status` and `open` work without it. See docs/how-to/monitoring.md. */
   readonly monitoring?: {
     /** Port on 127.0.0.1 of each host at which Prometheus discovers its targets and scrapes their metrics. Allowed: a whole number from 1 to 65535. Default: none. */

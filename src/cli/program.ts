@@ -2,6 +2,7 @@ import { Command, CommanderError } from "commander";
 import { describeError } from "../docker/describeError.ts";
 import { commandLine } from "../util/commandLine.ts";
 import { createCli } from "./commands/builder.ts";
+import { addCopyCommand } from "./commands/copy.ts";
 import { addDataCommands } from "./commands/data.ts";
 import { addDeployCommands, addMaintenanceCommands } from "./commands/lifecycle.ts";
 import { addMonitoringCommands } from "./commands/monitoring.ts";
@@ -26,6 +27,7 @@ export async function main(args: readonly string[]): Promise<number> {
   addMaintenanceCommands(cli);
   addMonitoringCommands(cli);
   addDataCommands(cli);
+  addCopyCommand(cli);
   addToolCommands(cli);
   try {
     await program.parseAsync(args, { from: "user" });

@@ -10,6 +10,7 @@ import { internalHostName, paths } from "../model/paths.ts";
 import { appliedCluster, prepareApplied } from "../reconcile/appliedCluster.ts";
 import { loadRunningPlan } from "../reconcile/loadPlan.ts";
 import { prepare } from "../toolchain/prepare.ts";
+import { callerDir } from "../util/project.ts";
 import { forwardingInterrupts } from "../util/signals.ts";
 import { UserError } from "../util/userError.ts";
 import { chooseNode } from "./chooseNode.ts";
@@ -89,9 +90,7 @@ async function asRole(options: PsqlOptions): Promise<Session> {
 }
 
 function openLocalFile(file: string, flags: "r" | "w" | "a"): number {
-  // `npm run` changes to the project's folder, and keeps the user's own in INIT_CWD.
-  const { npm_lifecycle_event: script, INIT_CWD: userDir = "" } = process.env;
-  const path = resolve(script === "psql" ? userDir : "", file);
+  const path = resolve(callerDir("psql"), file);
   try {
     return openSync(path, flags);
   } catch (error) {

@@ -29,6 +29,8 @@ export interface JobOptions {
   readonly logging?: { readonly driver: string; readonly options: Readonly<Record<string, string>> };
   /** In bytes; unlimited if omitted. */
   readonly limits?: { readonly memory: number; readonly shmSize: number };
+  /** The relative CPU weight under contention. Docker's default is 1024. */
+  readonly cpuShares?: number | undefined;
 }
 
 /** An older container that never started is a leftover: its creator was killed between `create` and `start`. */
@@ -58,6 +60,7 @@ export class JobContainer implements AsyncDisposable {
       scratch,
       beside,
       limits,
+      cpuShares,
       network,
       chown,
       logging = { driver: "none", options: {} },
@@ -82,6 +85,7 @@ export class JobContainer implements AsyncDisposable {
         ...(chown && { CapAdd: ["CHOWN", "DAC_OVERRIDE", "FOWNER"] }),
         SecurityOpt: ["no-new-privileges:true"],
         ...(limits && { Memory: limits.memory, MemorySwap: limits.memory, ShmSize: limits.shmSize }),
+        ...(cpuShares && { CpuShares: cpuShares }),
         Binds: Object.entries(volumes).map(([path, volume]) => volume.replace(/^([^:]*)/, `$1:${path}`)),
         Mounts: Object.entries(existingFolders).map(([Target, Source]) => ({ Type: "bind", Source, Target })),
         ...(beside && { VolumesFrom: [beside] }),

@@ -105,7 +105,7 @@ async function readOnce(declared: ClusterPlan, connections: Connections, package
     const prefix = (plan.scopes.length > 1 || check === "client-host") && node ? `${node}: ` : "";
     return ok &&
       (["backup", "archive", "packages", "upgrade"].includes(check) ||
-        (["site", "client-host", "second-backup"].includes(check) && !remedy))
+        (["site", "client-host", "second-backup", "copies"].includes(check) && !remedy))
       ? [`${check}: ${prefix}${detail}`]
       : [];
   });

@@ -12,4 +12,9 @@ export const labels = {
   folder: "postgres-cluster.folder",
   /** A temporary container, created by a command and removed when it ends. */
   temporary: "postgres-cluster.throw-away",
+  /** On the containers of a masked copy: its name. Its proxy also has `copyDetails`, as JSON. */
+  copy: "postgres-cluster.copy",
+  copyDetails: "postgres-cluster.copy-details",
+  /** On the volume of the masked copies: a random id. */
+  copies: "postgres-cluster.copies",
 } as const;

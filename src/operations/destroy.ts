@@ -8,6 +8,7 @@ import {
   findUnreachableHosts,
   listForeignContainers,
 } from "../docker/clusterContainers.ts";
+import { deleteAllCopies } from "../features/copies/copies.ts";
 import { isMultiHost, nameOnHost } from "../model/addresses.ts";
 import { type ClusterPlan, clientScope, containersWithRole } from "../model/clusterPlan.ts";
 import { stackConfigPath } from "../model/clusterSpec.ts";
@@ -57,6 +58,8 @@ export async function destroy({ stack, yes, deleteData, forget, rest }: DestroyO
     ? await forgetResources(prepared, plan, engines)
     : await destroyResources(prepared, plan, engines, mustConfirm, rest);
   if (code !== 0) return code;
+  for (const engine of engines)
+    if (await deleteAllCopies(engine, stack)) process.stdout.write("Deleted the masked copies and their base.\n");
 
   const kept = await Promise.all(engines.map((engine) => dataVolumes(plan, engine)));
   const volumes = kept

@@ -1,6 +1,7 @@
 import { allowList } from "../features/allowList/feature.ts";
 import { backups } from "../features/backups/feature.ts";
 import { slots } from "../features/cdc/feature.ts";
+import { copies } from "../features/copies/feature.ts";
 import { databases } from "../features/databases/feature.ts";
 import { directPorts } from "../features/directPorts/feature.ts";
 import { logging } from "../features/logging/feature.ts";
@@ -25,6 +26,7 @@ export const features: readonly Feature[] = [
   sites,
   serverCertificate,
   backups,
+  copies,
   monitoring,
   notify,
   logging,

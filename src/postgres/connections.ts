@@ -37,12 +37,16 @@ const sessionSettings = {
   transaction_timeout: 0,
 };
 
-const sessionOptions = Object.entries(sessionSettings)
-  .map(([name, value]) => `-c ${name}=${value}`)
-  .join(" ");
+const superuserSettings = ["event_triggers", "log_min_duration_statement", "pg_stat_statements.track"];
+
+const optionsFor = (user: string) =>
+  Object.entries(sessionSettings)
+    .filter(([name]) => user === "postgres" || !superuserSettings.includes(name))
+    .map(([name, value]) => `-c ${name}=${value}`)
+    .join(" ");
 
 /** A shell statement that gives psql in a container the same session settings, and a statement timeout of 10 s. */
-export const psqlSession = `export PGAPPNAME=postgres-cluster PGCONNECT_TIMEOUT=5 PGOPTIONS=${shellQuote(`${sessionOptions} -c statement_timeout=10s`)}`;
+export const psqlSession = `export PGAPPNAME=postgres-cluster PGCONNECT_TIMEOUT=5 PGOPTIONS=${shellQuote(`${optionsFor("postgres")} -c statement_timeout=10s`)}`;
 
 /**
  * Settings to apply before a statement that contains a password. Otherwise its text could reach pg_stat_statements and
@@ -53,9 +57,9 @@ export const noStatementLogging = ["log_min_messages = panic", "pg_stat_statemen
 /**
  * Connects as superuser `postgres` over the node's Unix socket, through a `docker exec` in its container, because
  * superusers can't log in over the network. If this process is killed, the server cancels the running query. The caller
- * must end the client.
+ * must end the client. Only a temporary server admits another `user` there.
  */
-export async function connect(container: Container, database = "postgres"): Promise<pg.Client> {
+export async function connect(container: Container, database = "postgres", user = "postgres"): Promise<pg.Client> {
   let stderr = "";
   const socket = `${paths.socketDirectory}/.s.PGSQL.5432`;
   const { input, output, errors } = await container.open(["socat", "-", `UNIX-CONNECT:${socket}`]);
@@ -63,10 +67,10 @@ export async function connect(container: Container, database = "postgres"): Prom
     stderr += text;
   });
   const client = new pg.Client({
-    user: "postgres",
+    user,
     database,
     application_name: "postgres-cluster",
-    options: sessionOptions,
+    options: optionsFor(user),
     // A frozen server accepts the connection but never responds.
     connectionTimeoutMillis: 10_000,
     stream: () => new ExecSocket(input, output) as never,

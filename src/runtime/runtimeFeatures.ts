@@ -4,6 +4,7 @@ import { allowList } from "../features/allowList/runtime.ts";
 import { backups } from "../features/backups/runtime.ts";
 import { slots } from "../features/cdc/runtime.ts";
 import { clientHosts } from "../features/clientHosts/runtime.ts";
+import { copies } from "../features/copies/runtime.ts";
 import { invalidIndexes } from "../features/databases/interruptedWork.ts";
 import { databases } from "../features/databases/runtime.ts";
 import { directPorts } from "../features/directPorts/runtime.ts";
@@ -21,6 +22,7 @@ export const runtimeFeatures: readonly RuntimeFeature[] = [
   drain,
   dataChecks,
   backups,
+  copies,
   pooling,
   clientHosts,
   allowList,

@@ -17,6 +17,10 @@ function findFolderWith(file: string, start: string): string {
   }
 }
 
+/** The folder in which the user has typed the command `verb`. `npm run` changes to the project's, and keeps the user's in INIT_CWD. */
+export const callerDir = (verb: string): string =>
+  (process.env.npm_lifecycle_event === verb && process.env.INIT_CWD) || process.cwd();
+
 /** The path of a file in src/, relative to the working directory: Pulumi's state must be the same in every checkout. */
 export const sourcePath = (path: string): string => relative(process.cwd(), join(packageDir, "src", path));
 

@@ -70,6 +70,12 @@ config:
     full: saturday 23:00
     differential: "04:00"
     days: 30
+  postgres-cluster:copies:
+    rules: copies.yaml
+    days: 7
+    max: 4
+    memory: 2GB
+    folder: /srv/copies
   postgres-cluster:notify:
     url: https://hooks.example.com/x
     ca: an authority

@@ -5,6 +5,7 @@ import { expect, test } from "vitest";
 import { stringify } from "yaml";
 import packageJson from "../../package.json" with { type: "json" };
 import { createCli } from "../../src/cli/commands/builder.ts";
+import { addCopyCommand } from "../../src/cli/commands/copy.ts";
 import { addDataCommands } from "../../src/cli/commands/data.ts";
 import { addDeployCommands, addMaintenanceCommands } from "../../src/cli/commands/lifecycle.ts";
 import { addMonitoringCommands } from "../../src/cli/commands/monitoring.ts";
@@ -117,7 +118,7 @@ ${renderMembers(keys, "  ")}}
 function listCommands(): readonly Command[] {
   const program = new Command();
   const cli = createCli(program, () => {});
-  const groups = [addDeployCommands, addMaintenanceCommands, addMonitoringCommands, addDataCommands, addToolCommands];
+  const groups = [addDeployCommands, addMaintenanceCommands, addMonitoringCommands, addDataCommands, addCopyCommand, addToolCommands];
   for (const addCommands of groups) addCommands(cli);
   return program.commands;
 }

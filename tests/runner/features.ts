@@ -21,6 +21,11 @@ const dockerPlugin = "tools/offline-pulumi/plugins/docker*";
 export const features: Readonly<Record<string, readonly string[]>> = {
   backups,
   connections: [...connections, ...src("docker/terminal.ts", "cli/{psql,psqlArguments,url,logs}.ts")],
+  copies: [
+    ...src("features/copies/**", "operations/copy/**", "cli/**/copy.ts", "features/backups/temporaryCopy.ts"),
+    ".github/workflows/{copies,migration}.yml",
+    "docs/how-to/copies.md",
+  ],
   databases: src("features/{databases,cdc}/**", "cluster/{roles,lostObjects}.ts"),
   docker: [
     dockerPlugin,

@@ -77,7 +77,7 @@ export async function deleteDataVolume(engine: Docker, stack: string, volume: Do
 }
 
 /** Runs `before`, and then `script` if the subfolder exists, both as root and with the subfolder as $1. Returns whether it exists. */
-async function runInSubfolder(
+export async function runInSubfolder(
   { engine, stack, image }: Context,
   folder: string,
   name: string,

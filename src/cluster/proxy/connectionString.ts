@@ -43,7 +43,7 @@ export function connectionString(
 /** So that a dead host does not delay the clients that try it first. libpq allows no less. */
 const skipDeadHosts = "connect_timeout=2";
 
-function formatUri(
+export function formatUri(
   { owner, database }: Pick<ClusterPlan, "owner" | "database">,
   addresses: readonly Address[],
   password: string,

@@ -27,7 +27,8 @@ export async function ensureRestoreTest(
 
 /**
  * Restores a scope's latest state into the data directory of a temporary container, and removes the repository's secrets from that
- * container. `recovery`: options of `backup restore` that select an earlier recovery target.
+ * container. `recovery`: options of `backup restore` that select an earlier recovery target. `dataFolder`: a folder of the host,
+ * instead of a volume that is removed with the container.
  */
 export async function restoreTemporaryCopy(
   plan: ClusterPlan,
@@ -35,6 +36,7 @@ export async function restoreTemporaryCopy(
   report: Report,
   recovery: readonly string[] = [],
   second?: BackupService,
+  { cpuShares, dataFolder }: { readonly cpuShares?: number; readonly dataFolder?: string | undefined } = {},
 ): Promise<JobContainer> {
   const service = second ?? (await findActiveService(plan));
   if (recovery.length === 0) await ensureRestoreTest(plan, scope, 0, report);
@@ -47,7 +49,8 @@ export async function restoreTemporaryCopy(
       purpose: "copy",
       image: (await backupContainer.inspect())!.Image,
       network: service.repository.s3 ? "bridge" : "none",
-      scratch: paths.dataVolume,
+      cpuShares,
+      ...(dataFolder ? { existingFolders: { [paths.dataVolume]: dataFolder } } : { scratch: paths.dataVolume }),
       volumes: folder ? { [folder.path]: `${folder.host}:ro` } : { [keeps!.path]: `${keeps!.volume}:ro` },
     },
     backupContainer.engine,

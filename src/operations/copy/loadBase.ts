@@ -1,0 +1,135 @@
+import pg from "pg";
+import { JobContainer } from "../../docker/job.ts";
+import { Shell } from "../../docker/shell.ts";
+import { readCatalog } from "../../features/copies/catalog.ts";
+import { type RunScript, type Samples, searchForLeaks } from "../../features/copies/leakSearch.ts";
+import { columnList, type MaskedTable, selectMasked, withoutValues } from "../../features/copies/maskedTables.ts";
+import { maskingRole } from "../../features/copies/masks.ts";
+import { serverOptions } from "../../features/copies/serverOptions.ts";
+import { cpuShares, noRoom, type Store, storeScript } from "../../features/copies/store.ts";
+import { Server } from "../../features/upgrade/sides.ts";
+import { paths } from "../../model/paths.ts";
+import { startIsolatedServer } from "../../postgres/isolatedServer.ts";
+import { parallelJobCount, psql, withProgressPolling } from "../../replication/clientTools.ts";
+import { restoreInOrder } from "../../replication/restoreInOrder.ts";
+import { inParallel } from "../../util/inParallel.ts";
+import { startMeter } from "../../util/meter.ts";
+import type { Progress } from "../../util/progress.ts";
+import { UserError, userMessage } from "../../util/userError.ts";
+import { copyGlobals } from "./copyGlobals.ts";
+
+interface Load {
+  readonly store: Store;
+  /** The restored server. */
+  readonly source: Server;
+  readonly tables: readonly MaskedTable[];
+  readonly samples: Samples;
+  /** Under which the database's functions find each other. */
+  readonly searchPath: string;
+  /** The empty folder for the base. */
+  readonly hostPath: string;
+}
+
+/** Overrides production's defaults. Both sessions of a table must write and read its values in the same formats. */
+const sessionOptions =
+  "-c statement_timeout=0 -c lock_timeout=0 -c transaction_timeout=0 -c idle_session_timeout=0 -c client_min_messages=error -c datestyle=ISO -c intervalstyle=postgres -c extra_float_digits=1 -c lc_monetary=C -c row_security=off";
+const toSource = `-h 127.0.0.1 -U ${maskingRole}`;
+const restore = `pg_restore --no-tablespaces -d "$PGDATABASE" /tmp/schema`;
+const disableWrappers =
+  "select format('alter foreign data wrapper %I no handler', fdwname) from pg_foreign_data_wrapper";
+const setSequences = `select format('select setval(%L, %s)', format('%I.%I', schemaname, sequencename), last_value)
+  from pg_sequences where last_value is not null`;
+const fullMark = "/tmp/full";
+
+/** Loads the masked rows into a new server, which never sees an original. Leaves it shut down, or throws if the base must not be used. */
+export async function loadBase(load: Load, progress: Progress): Promise<void> {
+  const { store, source, hostPath } = load;
+  const { plan, image, engine } = store;
+  const mounts = { volumes: { [paths.dataVolume]: hostPath }, network: `container:${source.container.name}` };
+  await using job = await JobContainer.start(
+    { stack: plan.stack, purpose: "base", image, cpuShares, ...mounts },
+    engine,
+  );
+  await job.run(["bash", "-c", storeScript(), "base", "guard_disk", fullMark]);
+  try {
+    await startIsolatedServer(job.container, [...serverOptions(plan), "--wal_level=minimal", "--autovacuum=off"]);
+    await using target = new Server(job.container);
+    await fill(load, target, progress);
+    await job.run(["pg_ctl", "stop", "--silent", "--timeout=3600", "-D", paths.data]);
+  } catch (error) {
+    const isFull = (await job.container.exec(["test", "-e", fullMark])).exitCode === 0;
+    if (!isFull && !(error instanceof UserError || error instanceof pg.DatabaseError)) throw error;
+    throw new UserError(
+      `${isFull ? noRoom : (error as Error).message}\nThe new base is discarded; any former one stays.`,
+    );
+  }
+}
+
+async function fill(load: Load, target: Server, progress: Progress): Promise<void> {
+  const { store, source, samples } = load;
+  const { database } = store.plan.copies;
+  const jobs = await parallelJobCount(target.container);
+  const prelude = `set -eo pipefail; export PGDATABASE=${database} PGCLIENTENCODING=UTF8 PGOPTIONS='${sessionOptions}'`;
+  const run = async (script: string, ...args: readonly string[]) => {
+    const { exitCode, stderr } = await Shell.in(target.container).run(`${prelude}\n${script}`, ...args);
+    if (exitCode !== 0) throw new UserError(withoutValues(stderr.trim().split("\n").slice(0, 3).join("\n")));
+  };
+  await progress.step("Copying the schema", async () => {
+    await copyGlobals(source, target, database);
+    await run(`pg_dump ${toSource} -Fc -f /tmp/schema --section=pre-data --section=post-data --exclude-schema=${maskingRole} \\
+        --no-subscriptions --no-large-objects --no-security-labels $(pg_dump --help | grep -om 1 -e --no-statistics)
+      ${restore} --exit-on-error --section=pre-data
+      pg_restore --list --section=post-data /tmp/schema | sed -e '/ MATERIALIZED VIEW DATA /{w /tmp/views' -e 'd}' > /tmp/list`);
+    await target.rows((await target.values(disableWrappers, database)).join(";"), database);
+    await target.rows((await source.values(setSequences, database)).join(";"), database);
+  });
+  await progress.step("Loading the masked rows and their indexes", (update) =>
+    withProgressPolling(meterOf(load, target), update, async () => {
+      const pipe = `${psql} ${toSource} -c "$2" | ${psql} -v VERBOSITY=terse -c "$3" || { echo "while loading $1" >&2; exit 1; }`;
+      await inParallel(listTransfers(load), jobs, ({ name, from, to }) => run(pipe, name, from, to));
+      await run(restoreInOrder(`${restore} --exit-on-error`, "/tmp/list", jobs));
+    }),
+  );
+  await progress.step("Refreshing materialized views, and analyzing", async () => {
+    // A view of a foreign table cannot be refreshed, which is no reason to refuse the base.
+    const warn = (error: unknown) => progress.note(`A materialized view stays unpopulated: ${userMessage(error)}`);
+    await run(`${restore} -L /tmp/views`).catch(warn);
+    await target.rows("vacuum (analyze)", database);
+  });
+  await progress.step("Searching the base for originals", async () => {
+    const search: RunScript = (script, input) => target.container.run(["bash", "-c", `${prelude}\n${script}`], input);
+    const leaks = await searchForLeaks(search, await readCatalog(await target.client(database)), samples, jobs);
+    if (leaks.length === 0) return;
+    throw new UserError(`The base contains originals of masked columns:\n  ${leaks.join("\n  ")}
+Mask the columns on the left. If the values of one on the right are no secret, list it in its table's \`skipSearch\`.`);
+  });
+}
+
+/** A pair of statements for each table or partition with rows, the largest first. */
+function listTransfers({ tables, searchPath }: Load) {
+  const setPath = `set search_path = ${searchPath}`;
+  const transfers = tables.flatMap((masked) => {
+    const { table, isEmpty } = masked;
+    return (isEmpty ? [] : table.parts.filter(({ bytes }) => bytes > 0)).map(({ sql, bytes }) => ({
+      name: table.name,
+      bytes,
+      from: `${setPath}; copy (${selectMasked(masked, `only ${sql}`)}) to stdout`,
+      // Rows that are frozen from the start are written once, and without WAL.
+      to: masked.movesRows
+        ? `${setPath}; copy ${table.sql} ${columnList(masked)} from stdin`
+        : `${setPath}; truncate only ${sql}; copy ${sql} ${columnList(masked)} from stdin (freeze)`,
+    }));
+  });
+  return transfers.toSorted((a, b) => b.bytes - a.bytes);
+}
+
+/** The base is at most about as large as the tables that it copies. */
+function meterOf({ tables, store }: Load, target: Server): () => Promise<string> {
+  const describe = startMeter();
+  const parts = tables.flatMap(({ table, isEmpty }) => (isEmpty ? [] : table.parts));
+  const total = parts.reduce((sum, { totalBytes }) => sum + totalBytes, 0);
+  return async () => {
+    const [bytes] = await target.values("select pg_database_size($1)", undefined, [store.plan.copies.database]);
+    return describe(Number(bytes), total);
+  };
+}

@@ -1,0 +1,1 @@
+-- Stands for the schema that exists already.
