@@ -15,6 +15,7 @@ import { backupContestants, backupLatencyContestants, restoreContestants, standb
 import { BarePulumi } from "./barePulumi.ts";
 import { blockedReplayContestants } from "./blockedReplay.ts";
 import { HandMadeCluster, type ReferenceCluster } from "./byHand.ts";
+import { copiesBenchmark, largeCopyBenchmark } from "./copies.ts";
 import { hostContestants } from "./hosts.ts";
 import { importContestants } from "./import.ts";
 import { inputsBenchmark } from "./inputs.ts";
@@ -117,6 +118,8 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   },
   maintenance: maintenanceBenchmark,
   inputs: inputsBenchmark,
+  copies: copiesBenchmark,
+  "large-copy": largeCopyBenchmark,
   recovery: recoveryBenchmark,
   "large-archive": largeArchiveBenchmark,
   status: statusBenchmark,

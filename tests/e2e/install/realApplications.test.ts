@@ -1,5 +1,6 @@
 import { cpSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
+import { hashSync } from "bcryptjs";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { buildImage } from "../../../src/docker/buildImage.ts";
 import { engineAt } from "../../../src/docker/engine.ts";
@@ -8,6 +9,7 @@ import { projectDir } from "../../../src/util/project.ts";
 import { freePorts } from "../../support/cluster.ts";
 import { Folder } from "../../support/folder.ts";
 import { pack } from "../../support/pack.ts";
+import { query } from "../../support/query.ts";
 
 /** Two unmodified applications from Debian: Miniflux (Go) as in examples/miniflux, and PowerDNS (C++) through the pooler. */
 interface Application {
@@ -31,7 +33,7 @@ async function startExample(): Promise<Application> {
   cpSync(join(projectDir, "examples/miniflux"), folder.path, { recursive: true });
   const [tarball, port] = [await pack(folder.path), await freePorts()];
   folder.edit("package.json", [`../../${basename(tarball)}`, tarball]);
-  const forDns = `databases: [{ name: "dns" }], pooling: { port: ${await freePorts()} }`;
+  const forDns = `databases: [{ name: "dns" }], pooling: { port: ${await freePorts()} }, copies: { rules: "app.yaml" }`;
   folder.edit("index.ts", ["8470", `${port}`], ["port: 5470", `port: ${await freePorts()}, ${forDns}`]);
   const [, commands] = /```sh\n(.*?)```/s.exec(readFileSync(join(folder.path, "README.md"), "utf8"))!;
   const password = (await folder.shell(commands!.replace("demo", folder.name))).trim().split("\n").at(-1);
@@ -43,7 +45,8 @@ async function startExample(): Promise<Application> {
   };
 }
 
-async function startPowerDns(): Promise<Application> {
+/** `isNew`: the database has no schema yet. */
+async function startPowerDns(connectionString: string, isNew: boolean): Promise<Application> {
   const image = "postgres-cluster-powerdns";
   await buildImage(
     engineAt(),
@@ -51,10 +54,10 @@ async function startPowerDns(): Promise<Application> {
     () => {},
   );
   const job = resources.use(await JobContainer.start({ stack: folder.name, purpose: "dns", image, network: "host" }));
-  const { port, password } = new URL(await command("url --pooled --role dns"));
+  const { port, password } = new URL(connectionString);
   const apiPort = await freePorts();
   const script = `export PGHOST=127.0.0.1 PGPORT=${port} PGUSER=dns PGDATABASE=dns PGPASSWORD=$0 PGSSLMODE=require
-    psql -v ON_ERROR_STOP=1 -f /usr/share/pdns-backend-pgsql/schema/schema.pgsql.sql
+    ${isNew ? "psql -v ON_ERROR_STOP=1 -f /usr/share/pdns-backend-pgsql/schema/schema.pgsql.sql" : ""}
     pdns_server --no-config --launch=gpgsql --socket-dir=/tmp --security-poll-suffix= --local-address=127.0.0.1:${apiPort + 1} \
       --api --api-key=test --webserver-port=${apiPort} &> /tmp/pdns.log &`;
   await job.container.run(["bash", "-ec", script, password]);
@@ -71,7 +74,7 @@ async function startPowerDns(): Promise<Application> {
 }
 
 beforeAll(async () => {
-  applications = [await startExample(), await startPowerDns()];
+  applications = [await startExample(), await startPowerDns(await command("url --pooled --role dns"), true)];
 });
 afterAll(() => resources.disposeAsync());
 
@@ -104,3 +107,39 @@ test.each(["switchover", "drill --rate 20"])(
     await Promise.all([done, ...users]);
   },
 );
+
+/** Drafts the rules, edits them, and returns the connection string of a copy. */
+async function copyWith(file: string, ...edits: readonly (readonly [string, string])[]): Promise<string> {
+  await command("copy --rules");
+  folder.edit(`configs/${file}`, ...edits);
+  await command("copy --refresh");
+  return (await command("copy staging")).trim();
+}
+
+test("Miniflux starts on its masked copy", async () => {
+  const login = `username: { sql: "'user' || id" }`;
+  const password = `password: { sql: "'${hashSync("developer").replaceAll("$", "$$$$")}'" }`;
+  const url = await copyWith("app.yaml", ["username: hash\n  password: text", `${login}\n  ${password}`]);
+  const port = await freePorts();
+  const image = `miniflux:${folder.name}`;
+  await using job = await JobContainer.start({ stack: folder.name, purpose: "miniflux", image, network: "host" });
+  const script = `export DATABASE_URL=$0 RUN_MIGRATIONS=1 LISTEN_ADDR=127.0.0.1:${port}
+    DISABLE_SCHEDULER_SERVICE=1 miniflux &> /tmp/miniflux.log &`;
+  await job.container.run(["bash", "-ec", script, url.replace(/verify-full.*/, "require")]);
+  const headers = { authorization: `Basic ${btoa("user1:developer")}` };
+  const users = () => request<{ username: string }[]>(`http://127.0.0.1:${port}/v1/users`, { headers });
+  await expect.poll(users, { timeout: 60_000 }).toMatchObject([{ username: "user1" }]);
+  expect(await query(url, "select from categories where title ~ 'item'")).toEqual([]);
+  expect((await query(url, "select from categories")).length).toBeGreaterThan(2);
+  await command("copy staging --delete");
+});
+
+test("PowerDNS starts on its masked copy", async () => {
+  folder.edit("index.ts", ['rules: "app.yaml"', 'rules: "dns.yaml", database: "dns"']);
+  await folder.shell(`eval "$(npx postgres-cluster env)"; pulumi up --yes --skip-preview --stack ${folder.name}`);
+  // Both columns must be lower case, and have the same mask for the records to belong to their zones.
+  const onCopy = await startPowerDns(await copyWith("dns.yaml", ["  name: name", "  name: hash"]), false);
+  await expect.poll(() => onCopy.list(), { timeout: 60_000 }).toHaveLength((await applications[1]!.list()).length);
+  expect(JSON.stringify(await onCopy.list())).not.toContain("item");
+  await onCopy.create("staging");
+});
