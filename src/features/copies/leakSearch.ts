@@ -63,11 +63,12 @@ export type RunScript = (script: string, input?: string) => Promise<string>;
 
 /** Searches all rows of the base, and its schema. Returns a line for each pair of columns with a hit, never the value. */
 export async function searchForLeaks(run: RunScript, catalog: readonly Table[], samples: Samples, jobs: number) {
+  if (samples.size === 0) return [];
   await run("cat > /tmp/samples", [...samples.keys()].join("\n"));
   const queries = catalog.flatMap((table, number) => {
     const values = searchedColumns(table).map(asText);
     const query = (part: string) => `copy (select ${number}, ${values} from only ${part}) to stdout;`;
-    return values.length > 0 && samples.size > 0 ? table.parts.map(({ sql }) => query(sql)) : [];
+    return values.length > 0 ? table.parts.map(({ sql }) => query(sql)) : [];
   });
   const shares = [...Map.groupBy(queries, (_, index) => index % jobs).values()];
   const output = await Promise.all(shares.map((share) => run(rowSearch, share.join("\n"))));

@@ -251,6 +251,12 @@ test("a migration that would fill the disk loses its copy instead", async () => 
   await copy("pr-2");
 });
 
+test("a base needs no masked column", async () => {
+  writeRules("");
+  await copy("--refresh");
+  expect(await query(await copy("pr-1", "--delete").then(() => copy("pr-1")), "table users")).toEqual([]);
+});
+
 test("`destroy` deletes the copies and the base", async () => {
   await cluster.run("destroy", "--yes");
   expect(await server("pr-2").inspect()).toBeUndefined();
