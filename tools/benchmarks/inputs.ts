@@ -1,7 +1,10 @@
 import { checkOut } from "../../tests/support/checkOut.ts";
 import { TestCluster } from "../../tests/support/cluster.ts";
 import { writeProgram } from "../../tests/support/program.ts";
-import { type Benchmark, lastRelease, measureSeconds } from "./run.ts";
+import { type Benchmark, measureSeconds } from "./run.ts";
+
+/** The last commit whose component took no outputs. */
+const beforeInputs = "fd2dc65a";
 
 const measure = (kind: "plain values" | "outputs", revision?: string) => async () => {
   await using cluster = await TestCluster.create({ mode: "quorum" });
@@ -15,8 +18,8 @@ export const inputsBenchmark: Benchmark = {
   title: "the first `pulumi up` of a program with `hosts`",
   unit: "s",
   targets: [
-    { of: "plain values", over: lastRelease, atMost: 1 },
+    { of: "plain values", over: beforeInputs, atMost: 1 },
     { of: "outputs", over: "plain values", atMost: 1.1 },
   ],
-  contestants: async () => [measure("plain values", lastRelease), measure("plain values"), measure("outputs")],
+  contestants: async () => [measure("plain values", beforeInputs), measure("plain values"), measure("outputs")],
 };
