@@ -30,8 +30,9 @@ remove_leftovers() (
   exec 7> store.lock && flock 7
   for each in */; do
     each=${each%/}
-    # The link is read under the lock: a refresh changes it before it unlocks the new base.
-    [[ -L $each || ! -d $each ]] || flock -n "$each" sh -c '[ "$0" = "$(readlink base)" ] || rm -rf "$0"' "$each" || true
+    [[ -d $each && ! -L $each ]] || continue
+    # The link is read under the lock: a refresh changes it before it unlocks the new base. An archive may have had read-only folders.
+    flock -n -E 0 "$each" sh -c '[ "$0" = "$(readlink base)" ] || { chmod -R u+rwX "$0" && rm -rf "$0"; }' "$each" || return
   done
 )
 
@@ -52,15 +53,24 @@ read_base() {
   if [ -e base ]; then cat base/base.json; else echo null; fi
 }
 
+# Copies the data directory in the folder $1 into the folder $2, its large files in parallel.
+copy_data() (
+  set -eo pipefail
+  cd "$1"
+  find data -type d -printf "../$2/%p\0" | xargs -0 mkdir -m 700
+  find data -type f -size -9M -print0 | xargs -0r cp --reflink=auto --parents -t "../$2"
+  find data -type f -size +8M -print0 | xargs -0r -n 1 -P 4 cp --reflink=auto --parents -t "../$2"
+)
+
 # Copies the base into the folder $1, adds a new password and a new certificate for the address $2, and prints the base's description.
 copy_base() {
   local base copier guard
   exec 7> store.lock && flock 7 && base=$(readlink base) && exec 8< "$base" && flock -s 8 && exec 7>&- || return
   if cp --reflink=always "$base/base.json" "$1/probe" 2> /dev/null; then has_room; else has_room "$(du -sb "$base" | cut -f 1)"; fi ||
     return $no_room
-  cp -a --reflink=auto "$base/data" "$1" &
+  copy_data "$base" "$1" &
   copier=$!
-  { await_no_room && kill $copier; } &> /dev/null 8<&- &
+  while await_no_room; do pkill -x 'xargs|cp' || sleep 0.1; done &> /dev/null 8<&- &
   guard=$!
   openssl rand -hex 24 > "$1/password" &&
     openssl req -quiet -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -days 100 -subj /CN=copy \
