@@ -100,15 +100,14 @@ test("a command that hangs in a container is given up, and the next one runs", a
   expect((await Shell.in(container).run("sleep 2; echo done")).stdout).toBe("done");
 });
 
-test("the manual's dump for migrating away is restored without a superuser", async () => {
+test("the manual's dump for migrating away needs no superuser on the cluster", async () => {
   await query(await cluster.connectionString(), "create table moved as select 7 as id");
   const page = readFileSync("docs/how-to/migrate-away.md", "utf8");
-  const { name } = cluster.container("pg-2");
-  const dump = /docker exec .*/.exec(page)![0].replace("quorum-pg-1", name);
-  await cluster.paste(`${dump} && docker exec -i ${name} sh -c 'cat > /tmp/app.dump' < app.dump`);
-  const restore = /pg_restore --dbname .*/.exec(page)![0];
-  await cluster.shell("pg-2", `cd /tmp; NEW_URL="dbname=shop options=--role=shop"; ${restore}`);
+  const command = /`(pg_dump "\$OLD" .*\| psql "\$NEW")`/.exec(page)![1];
+  const variables = 'OLD="dbname=app options=--role=app" NEW=shop';
+  await cluster.shell("pg-2", `set -o pipefail; ${variables}; ${command} -v ON_ERROR_STOP=1`);
   expect(await cluster.sql("pg-2", "table public.moved", "shop")).toEqual([{ id: 7 }]);
+  await cluster.sql("pg-2", "drop table public.moved", "shop"); // `status` would report its owner
 });
 
 const sleepers = "select from pg_stat_activity where query like '%pg_sleep(600)%' and pid <> pg_backend_pid()";
