@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { paths } from "../../../src/model/paths.ts";
+import type { DrillResult } from "../../../src/operations/drill/drill.ts";
 import { freePorts, TestCluster } from "../../support/cluster.ts";
 import { scriptOf, stepsOf } from "../../support/documented.ts";
 import { two } from "../../support/nodes.ts";
@@ -33,7 +34,9 @@ const readStarts = () =>
 
 test("with certificates that are five years old, the cluster serves and fails over; `up` renews them", async () => {
   expect((await readCertificate()).validFromDate.getTime()).toBeLessThan(Date.now() - 1000 * fiveYears);
-  await cluster.run("drill");
+  // In mode async, a killed primary may take its last commits with it, for which `drill` exits with 1.
+  const { account, wholeAt }: DrillResult = JSON.parse((await cluster.try("drill", "--json")).stdout);
+  expect([account.leaders.length, account.secondPrimary, wholeAt]).toEqual([2, [], expect.any(Number)]);
   await cluster.run("verify");
   await cluster.up();
   expect((await readCertificate()).validToDate.getTime()).toBeGreaterThan(Date.now() + 1900 * fiveYears);
