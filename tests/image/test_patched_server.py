@@ -1,24 +1,31 @@
 import os
 import signal
+import subprocess
+import tempfile
 import threading
 import time
+from collections.abc import Callable
+from pathlib import Path
 from typing import Any
 from unittest import mock
 
 import member_slots
 import primary_shutdown
 import promotion
+import psutil
 import shared_hooks
 import slot_priority
 import synchronous_standbys
 import tablespaces
 import waits
 from files import read_text, write_text
+from local_server import children, wait_for_exit
 from patched_patroni import PRIMARY, PatchTest, fails_without, member
 from patroni.async_executor import CriticalTask
 from patroni.dcs import Status, TimelineHistory
 from patroni.ha import Ha, _MemberStatus
 from patroni.postgresql import Postgresql, config, postmaster, sync
+from programs import run
 
 
 class Promotion(PatchTest):
@@ -63,10 +70,38 @@ class Shutdown(PatchTest):
     def test_the_proxies_are_told_and_the_pooler_is_drained_before_the_stop(self) -> None:
         process, role = mock.Mock(children=list), self.hooks.role
         self.assign(role, seen="primary", changed=process.role)
-        self.assign(primary_shutdown, drain=process.drain, connect_local=mock.Mock())
+        self.assign(primary_shutdown, drain=process.drain, connect_local=mock.Mock(), abort_crash_recovery=mock.Mock())
         self.stub(self.server, is_running=process)
         self.server.stop(checkpoint=False, before_shutdown=lambda: None)
         self.assertEqual([call[0] for call in process.mock_calls[:3]], ["role.set", "drain", "signal_stop"])
+
+    def test_a_server_that_has_just_crashed_finishes_its_shutdown(self) -> None:
+        data = self.stubs.enter_context(tempfile.TemporaryDirectory())
+        self.assign(self.server, _data_dir=data, _version_file=f"{data}/PG_VERSION")
+        self.assign(self.server, controldata=lambda: Postgresql.controldata(self.server))
+        run("initdb", "--no-sync", data)
+        run("pg_ctl", "start", "-D", data, "-l", f"{data}/log", "-o", f"-k {data} --listen_addresses=")
+        run("psql", "-h", data, "-c", "create table to_redo ()")
+        process = psutil.Process(int(read_text(f"{data}/postmaster.pid").split()[0]))
+        self.stubs.callback(subprocess.run, ["pg_ctl", "stop", "-D", data, "-m", "immediate"], capture_output=True)
+        self.stub(self.server, is_running=process)
+        # Crash recovery reads this file before redo starts. As a pipe, the file holds it there.
+        origins = Path(data, "pg_logical/replorigin_checkpoint")
+        content = origins.read_bytes()
+        origins.unlink()
+        os.mkfifo(origins)
+        next(each for each, title in children(process) if "checkpointer" in title).kill()
+
+        def stop(_server: object, before_shutdown: Callable[[], None]) -> None:
+            before_shutdown()
+            process.send_signal(signal.SIGINT)
+
+        with origins.open("wb") as pipe:
+            primary_shutdown.drain_and_stop(stop, self.server)
+            while "received fast shutdown request" not in read_text(f"{data}/log"):
+                time.sleep(0.02)
+            pipe.write(content)
+        self.assertEqual(wait_for_exit([process], 20), [], read_text(f"{data}/log"))
 
     @fails_without("Ha.is_failover_possible")
     def test_the_leader_key_is_released_as_soon_as_a_standby_has_the_last_wal(self) -> None:

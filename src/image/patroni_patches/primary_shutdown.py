@@ -20,6 +20,7 @@ ARCHIVE_TIMEOUT = 2  # seconds for a reachable repository
 SEND_TIMEOUT = 0.5  # seconds for standbys to receive the last WAL
 CONFIRM_TIMEOUT = 2  # seconds for all other WAL readers to confirm it
 EXIT_TIMEOUT = 10  # seconds for the server to exit, once a standby has its last WAL
+CRASH_CHECK_INTERVAL = 1  # seconds
 
 
 def drain_and_stop(stop: Callable[..., Any], self: Any, *arguments: Any, **options: Any) -> Any:
@@ -36,6 +37,7 @@ def drain_and_stop(stop: Callable[..., Any], self: Any, *arguments: Any, **optio
             original()
         # PostgreSQL waits for each CDC client to confirm everything, which some never do. Their slots retain the rest.
         threading.Thread(target=stop_senders, args=(self.is_running(), False), daemon=True).start()
+        threading.Thread(target=abort_crash_recovery, args=(self,), daemon=True).start()
 
     if original:
         still_primary.set()  # clients continue while Patroni writes a checkpoint
@@ -43,6 +45,18 @@ def drain_and_stop(stop: Callable[..., Any], self: Any, *arguments: Any, **optio
         return stop(self, *arguments, **{**options, "before_shutdown": before_shutdown})
     finally:
         still_primary.clear()
+
+
+def abort_crash_recovery(server: Any) -> None:
+    """PostgreSQL never finishes a fast shutdown that is requested between a crash and the start of redo, as when the preceding checkpoint
+    fails on a full disk: it waits for a checkpointer that it has not told to exit. Crash recovery is repeated at the next start anyway."""
+    postmaster = server.is_running()
+    while postmaster and wait_for_exit([postmaster], CRASH_CHECK_INTERVAL):
+        if server.controldata().get("Database cluster state") == "in crash recovery":
+            print("PostgreSQL has crashed just before its shutdown: requesting an immediate shutdown", flush=True)
+            with contextlib.suppress(psutil.NoSuchProcess):
+                postmaster.send_signal(signal.SIGQUIT)
+            return
 
 
 def await_successor(server: Any, is_failover_possible: Callable[[], bool]) -> bool:

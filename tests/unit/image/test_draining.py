@@ -126,7 +126,10 @@ class Stopping(unittest.TestCase):
         server = mock.Mock(is_running=lambda: mock.Mock(children=lambda: processes))
         at_once = lambda target, args, daemon: mock.Mock(start=lambda: target(*args))
         with mock.patch.multiple(
-            primary_shutdown, wait_for_exit=lambda left, _: left, threading=mock.Mock(Thread=at_once)
+            primary_shutdown,
+            wait_for_exit=lambda left, _: left,
+            threading=mock.Mock(Thread=at_once),
+            abort_crash_recovery=mock.Mock(),
         ):
             primary_shutdown.drain_and_stop(lambda _, before_shutdown: before_shutdown(), server)
         self.assertEqual([each.terminate.called for each in processes], [False, True, False])
