@@ -17,7 +17,9 @@ from progress import Meter
 from restored_server import Server, replay
 from wal import SEGMENT, position
 
-MAX_PREFETCHED = 64  # WAL files
+MAX_PREFETCHED = (
+    256  # WAL files. Replay pauses between two batches, while pgBackRest connects and lists the archive again.
+)
 
 
 def staging_folder(data: str) -> str:

@@ -12,7 +12,7 @@ from disk_space import NoDiskSpace, require_disk_space
 from files import write_text
 from programs import Failure, Log, find, run
 from progress import Meter
-from wal import position
+from wal import SEGMENT, position, segment
 
 # The fault code for a backup that is intact, but whose restore test cannot pass: a newer backup is needed.
 NEEDS_NEW_BACKUP = "outdated"
@@ -51,10 +51,11 @@ def replay(data: str, folder: str, log: Log, wal: range) -> Server:
             raise
         ended = server.poll() is not None  # checked before the log is read, so that no final line is missed
         output = read_log(data)
-        positions = re.findall(r"current LSN: ([0-9A-F/]+)", output)
-        if positions and positions[-1] != seen:
-            seen, since = positions[-1], time.monotonic()
-            meter.update(position(seen) - wal.start)
+        # The position of replay is no measure: it stands still while PostgreSQL reads ahead through nearly empty files.
+        files = re.findall(r'restored log file "([0-9A-F]{24})"', output)
+        if files and files[-1] != seen:
+            seen, since = files[-1], time.monotonic()
+            meter.update(segment(seen) * SEGMENT - wal.start)
         has_failed = ended or time.monotonic() - since > 600
         if has_failed:
             stop(server)
@@ -129,7 +130,8 @@ def start(data: str) -> Server:
         "max_logical_replication_workers": "0",
         "synchronous_standby_names": "",
         "sync_replication_slots": "off",
-        "log_startup_progress_interval": "2s",
+        # Replayed files are deleted, often before they have been written to disk.
+        "wal_recycle": "off",
         "logging_collector": "off",
     }
     options = [f"--{name}={value}" for name, value in settings.items()]

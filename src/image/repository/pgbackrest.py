@@ -114,7 +114,7 @@ def background_processes() -> int:
 
 def reading_processes(cores: int) -> int:
     """The parallelism for reading many small files. A process that reads from a bucket mostly waits."""
-    return min(4 * cores, 32) if s3_key() else cores
+    return min(8 * cores, 32) if s3_key() else cores
 
 
 def repository_location() -> str:
