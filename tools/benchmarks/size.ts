@@ -1,11 +1,14 @@
+import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { ignoreNotFound } from "../../src/docker/container.ts";
 import { engineAt } from "../../src/docker/engine.ts";
+import { readBackups } from "../../src/features/backups/readBackups.ts";
 import { runDrill } from "../../src/operations/drill/drill.ts";
 import { Witness } from "../../src/operations/drill/witness.ts";
 import { Patroni } from "../../src/postgres/patroni.ts";
 import { formatBytes } from "../../src/util/units.ts";
+import { until } from "../../src/util/until.ts";
 import { startCluster, type TestCluster } from "../../tests/support/cluster.ts";
 import { provideDebian } from "../../tests/support/newerDebian.ts";
 import { other, soon, two } from "../../tests/support/nodes.ts";
@@ -58,11 +61,12 @@ async function measureCluster(bytes: number): Promise<Figures> {
     figures.import = await measureImport(cluster, bytes);
     Object.assign(figures, await measureBackup(cluster));
     figures["new standby"] = await measureClone(cluster);
+    await awaitIdle(cluster);
     for (const verb of ["status", "verify", "up"])
-      figures[verb] = await medianOfThree(() => measureSeconds(() => cluster.run(verb)));
+      figures[verb] = await medianOf(5, () => measureSeconds(() => cluster.run(verb)));
   });
   for (const scenario of ["switchover", "kill"] as const) {
-    figures[scenario] = await medianOfThree(async () => {
+    figures[scenario] = await medianOf(7, async () => {
       const { account } = await runDrill(
         cluster.plan,
         connectionString,
@@ -87,12 +91,36 @@ async function measureCluster(bytes: number): Promise<Figures> {
     if (exitCode !== 0) throw new Error(stderr);
     figures["upgrade copy"] = (performance.now() - start) / 1000;
   });
-  figures.cutover = await underLoad(() => cluster.run("upgrade", "--finish"));
+  await awaitIdle(cluster);
+  figures.cutover = await medianOf(3, (run) =>
+    underLoad(() => cluster.run("upgrade", run % 2 ? "--back" : "--finish")),
+  );
   return figures;
 }
 
-const medianOfThree = async (measure: () => Promise<number>): Promise<number> =>
-  [await measure(), await measure(), await measure()].sort((a, b) => a - b)[1]!;
+async function medianOf(runs: number, measure: (run: number) => Promise<number>): Promise<number> {
+  const samples: number[] = [];
+  for (let run = 0; run < runs; run++) samples.push(await measure(run));
+  process.stderr.write(`    samples: ${samples.map((each) => each.toFixed(2)).join(" ")}\n`);
+  return samples.sort((a, b) => a - b)[runs >> 1]!;
+}
+
+/** Waits for the work that a bulk load leaves behind. On two cores and one disk, the next figure would otherwise measure that. */
+async function awaitIdle(cluster: TestCluster): Promise<void> {
+  const findWork = async () => {
+    const vacuums = "select 'autovacuum' as doing from pg_stat_activity where backend_type = 'autovacuum worker'";
+    const rows = await Promise.all(cluster.plan.nodes.map(({ name }) => cluster.sql(name, vacuums)));
+    const backups = cluster.plan.backups ? await readBackups(cluster.plan) : [];
+    return [...rows.flat(), ...backups].find(({ doing }) => doing)?.doing;
+  };
+  await until(async () => (await findWork()) === undefined || undefined, {
+    timeout: 3_600_000,
+    interval: 2000,
+    onTimeout: () => new Error("the cluster is still busy after an hour"),
+  });
+  for (const { name } of cluster.plan.nodes) await cluster.sql(name, "checkpoint");
+  execFileSync("sync");
+}
 
 async function measureImport(cluster: TestCluster, bytes: number): Promise<number> {
   const source = await startSourceServer(cluster, ..."-c wal_level=minimal -c max_wal_senders=0".split(" "));
