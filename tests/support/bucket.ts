@@ -37,7 +37,7 @@ export async function startBucket(resources: AsyncDisposableStack, { latencyMs =
   resources.defer(() => server.close().closeAllConnections());
   const endpoint = `${address}:${(server.address() as AddressInfo).port}`;
   const ca = pem.slice(pem.indexOf("-----BEGIN CERTIFICATE"));
-  return { objects, state, s3: { bucket: "backups", endpoint, accessKey: "any", ca } };
+  return { objects, state, server, s3: { bucket: "backups", endpoint, accessKey: "any", ca } };
 }
 
 /** A bucket in the network of simulated hosts. Returns the value of `backups.s3`. */
