@@ -87,16 +87,23 @@ async function findHarm(plan: ClusterPlan, replaced: readonly HostSpec[]): Promi
     : undefined;
 }
 
-/** Whether other hosts report that they cannot connect to a host's etcd member, and none reports that it can. */
+/** Whether other hosts report that they can connect neither to a host's etcd member nor to its nodes, and none reports that it can. */
 async function isConfirmedDown(plan: ClusterPlan, host: string): Promise<boolean> {
   const arbiters = containersWithRole(plan, "arbiter");
-  const etcd = serviceAddress(plan.hosts, arbiters.find((each) => each.host === host)!, "etcd");
+  const services = [
+    ...arbiters.filter((each) => each.host === host).map((each) => serviceAddress(plan.hosts, each, "etcd")),
+    ...plan.nodes
+      .filter((each) => each.host === host)
+      .map((each) => serviceAddress(plan.hosts, containerPlanOf(plan, each.name), "patroni")),
+  ];
   const attempts = arbiters
     .filter((each) => each.host !== host)
-    .map(({ name }) =>
-      Shell.in(containerOf(plan, name))
-        .run('timeout 3 bash -c ": > /dev/tcp/$1/$2"', etcd.host, `${etcd.port}`)
-        .catch(ignoreNotRunning),
+    .flatMap(({ name }) =>
+      services.map((service) =>
+        Shell.in(containerOf(plan, name))
+          .run('timeout 3 bash -c ": > /dev/tcp/$1/$2"', service.host, `${service.port}`)
+          .catch(ignoreNotRunning),
+      ),
     );
   const reports = (await Promise.all(attempts)).filter((each) => each !== undefined);
   return reports.length > 0 && reports.every(({ exitCode }) => exitCode !== 0);

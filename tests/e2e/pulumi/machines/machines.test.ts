@@ -110,16 +110,30 @@ test("a preview refuses to replace all machines, or the one with the only backup
   await setImage("c", "debian-13");
 });
 
-test("a machine that only this checkout cannot reach does not count as lost", async () => {
+/** Stops the containers on a host that match `names`, asks for a new machine for that host, and undoes both. Returns the refusal. */
+async function refusalWhileStopped(host: string, names: RegExp): Promise<string> {
   const { config } = parse(await run(`cat .postgres-cluster/${name}-db/declared.yaml`));
-  const number = Number(config["postgres-cluster:hosts"][1].address.split(".")[3]);
-  const sshd = engineAt(cloud.hosts.docker(number)).getContainer("sshd");
-  await sshd.stop({ t: 0 });
-  await setImage("b", "next");
-  expect(await refusal("pulumi preview")).toContain("host b would get a new machine, but may still be in service");
-  await setImage("b", "debian-13");
-  await sshd.start();
-  await expect.poll(() => run(command("status")), { timeout: 60_000 }).toContain("(quorum): healthy");
+  const { address } = config["postgres-cluster:hosts"].find((each: { name: string }) => each.name === host);
+  const engine = engineAt(cloud.hosts.docker(Number(address.split(".")[3])));
+  const stopped = (await engine.listContainers()).filter(({ Names }) => names.test(Names[0]!));
+  for (const { Id } of stopped) await engine.getContainer(Id).stop({ t: 0 });
+  await setImage(host, "next");
+  const output = await refusal("pulumi preview");
+  await setImage(host, "debian-13");
+  for (const { Id } of stopped) await engine.getContainer(Id).start();
+  await expect.poll(() => run(`${command("status")} || true`), { timeout: 120_000 }).toContain("(quorum): healthy");
+  return output;
+}
+
+test("a machine that only this checkout cannot reach does not count as lost, even if its etcd is down too", async () => {
+  for (const names of [/sshd/, /sshd|arbiter/])
+    expect(await refusalWhileStopped("b", names)).toContain(
+      "host b would get a new machine, but may still be in service",
+    );
+});
+
+test("a machine that is down is not replaced if it has the only backups", async () => {
+  expect(await refusalWhileStopped("c", /./)).toContain("has the only backups");
 });
 
 test("the primary's machine is replaced, and the backups move to a bucket from outputs", async () => {
