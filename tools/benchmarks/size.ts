@@ -24,14 +24,36 @@ const load = { clients: 4, rate: 100 };
 
 type Figures = Record<string, number>;
 
-/** Runs the life of a cluster with `bytes` of data, and with a tenth of that. Only one exists at a time. */
+/** A cluster with `bytes` of data, and its samples by name. */
+interface Subject {
+  readonly cluster: TestCluster;
+  readonly bytes: number;
+  readonly samples: Record<string, number[]>;
+}
+
+/**
+ * Runs the life of a cluster with `bytes` of data, and of one with a tenth of that. The two take turns at each step and each sample: the
+ * speed of a machine drifts by more than the targets allow.
+ */
 export function sizeBenchmark(bytes: number): Benchmark {
   const label = (name: string, size: number) => `${name} at ${formatBytes(size)} (${unitOf(name)})`;
-  const measure = (size: number) => async () => {
-    const figures = Object.entries(await measureCluster(size));
-    return Object.fromEntries(
-      figures.map(([name, value]) => [label(name, size), perGigabyte.includes(name) ? value / (size / 1e9) : value]),
-    );
+  const figuresOf = ({ bytes, samples }: Subject) =>
+    Object.entries(samples).map(([name, values]) => {
+      const value = values.toSorted((a, b) => a - b)[values.length >> 1]!;
+      return [label(name, bytes), perGigabyte.includes(name) ? value / (bytes / 1e9) : value];
+    });
+  const measure = async () => {
+    const subjects: Subject[] = [];
+    {
+      await using resources = new AsyncDisposableStack();
+      for (const size of [bytes / 10, bytes]) {
+        const subject = { cluster: resources.use(await startCluster("async", two)), bytes: size, samples: {} };
+        resources.use(watchMemory(subject));
+        subjects.push(subject);
+      }
+      await measureLife(subjects);
+    }
+    return Object.fromEntries(subjects.flatMap(figuresOf));
   };
   return {
     title: "one large table, under steady writes",
@@ -41,68 +63,71 @@ export function sizeBenchmark(bytes: number): Benchmark {
       over: label(name, bytes / 10),
       atMost: 1.2,
     })),
-    contestants: () => provideDebian(18).then(() => [measure(bytes / 10), measure(bytes)]),
+    contestants: () => provideDebian(18).then(() => [measure]),
   };
 }
 
-async function measureCluster(bytes: number): Promise<Figures> {
-  const figures: Figures = {};
-  await using cluster = await startCluster("async", two);
-  await using _memory = watchMemory(cluster, figures);
-  const connectionString = await cluster.connectionString();
-  const underLoad = async (work: () => Promise<unknown>) => {
-    await using witness = await Witness.start({ connectionString, ...load });
-    await work();
-    const { ok, longestGap } = await witness.stop();
-    if (!ok) throw new Error("a row is lost");
-    return longestGap.milliseconds / 1000;
+async function measureLife(subjects: readonly Subject[]): Promise<void> {
+  const inTurns = async (runs: number, measure: (subject: Subject, run: number) => Promise<Figures>) => {
+    for (let run = 0; run < runs; run++) {
+      for (const subject of subjects) {
+        if (run === 0) for (const { cluster } of subjects) await awaitIdle(cluster);
+        for (const [name, value] of Object.entries(await measure(subject, run))) {
+          subject.samples[name] = [...(subject.samples[name] ?? []), value];
+          process.stderr.write(`  ${name} at ${formatBytes(subject.bytes)}: ${value.toFixed(2)} s\n`);
+        }
+      }
+    }
   };
-  await underLoad(async () => {
-    figures.import = await measureImport(cluster, bytes);
-    Object.assign(figures, await measureBackup(cluster));
-    figures["new standby"] = await measureClone(cluster);
-    await awaitIdle(cluster);
-    for (const verb of ["status", "verify", "up"])
-      figures[verb] = await medianOf(5, () => measureSeconds(() => cluster.run(verb)));
+  const underLoad = (runs: number, measure: (subject: Subject) => Promise<Figures>) =>
+    inTurns(runs, async (subject) => (await whileWriting(subject.cluster, () => measure(subject))).result);
+
+  await underLoad(1, async ({ cluster, bytes }) => ({ import: await measureImport(cluster, bytes) }));
+  await underLoad(1, ({ cluster }) => measureBackup(cluster));
+  await underLoad(1, async ({ cluster }) => ({ "new standby": await measureClone(cluster) }));
+  for (const verb of ["status", "verify", "up"])
+    await underLoad(7, async ({ cluster }) => ({ [verb]: await measureSeconds(() => cluster.run(verb)) }));
+  for (const scenario of ["switchover", "kill"] as const)
+    await inTurns(7, async ({ cluster }) => ({ [scenario]: await measureDrill(cluster, scenario) }));
+  for (const { cluster } of subjects) await keepOnlyPrimary(cluster);
+  await underLoad(1, async ({ cluster }) => ({ "upgrade copy": await measureUpgradeCopy(cluster) }));
+  await inTurns(3, async ({ cluster }, run) => {
+    const { longestGap } = await whileWriting(cluster, () => cluster.run("upgrade", run % 2 ? "--back" : "--finish"));
+    return { cutover: longestGap };
   });
-  for (const scenario of ["switchover", "kill"] as const) {
-    figures[scenario] = await medianOf(7, async () => {
-      const { account } = await runDrill(
-        cluster.plan,
-        connectionString,
-        { scenario, ...load },
-        () => {},
-        new AbortController().signal,
-      );
-      return account.longestGap.milliseconds / 1000;
-    });
-  }
-  // An upgrade doubles the nodes, and all of them share one disk here.
+}
+
+/** Returns the result of `work`, and the longest gap in the acknowledged writes, in seconds. */
+async function whileWriting<T>(cluster: TestCluster, work: () => Promise<T>) {
+  await using witness = await Witness.start({ connectionString: await cluster.connectionString(), ...load });
+  const result = await work();
+  const { ok, longestGap } = await witness.stop();
+  if (!ok) throw new Error("a row is lost");
+  return { result, longestGap: longestGap.milliseconds / 1000 };
+}
+
+async function measureDrill(cluster: TestCluster, scenario: "switchover" | "kill"): Promise<number> {
+  const [url, { signal }] = [await cluster.connectionString(), new AbortController()];
+  const { account } = await runDrill(cluster.plan, url, { scenario, ...load }, () => {}, signal);
+  return account.longestGap.milliseconds / 1000;
+}
+
+/** An upgrade doubles the nodes, and all of them share one disk here. */
+async function keepOnlyPrimary(cluster: TestCluster): Promise<void> {
   const primary = await cluster.primary();
   cluster.configure({ nodes: [{ name: primary }], backups: { enabled: false } });
   await cluster.up("--allow-data-loss");
   for (const volume of [`${other(primary)}-data`, "backups"]) await cluster.removeVolume(volume);
-  await underLoad(async () => {
-    let start = 0;
-    const begin = () => {
-      start = performance.now();
-    };
-    const { exitCode, stderr } = await cluster.disturb("Reading large", begin, "upgrade", "--to", "18");
-    if (exitCode !== 0) throw new Error(stderr);
-    figures["upgrade copy"] = (performance.now() - start) / 1000;
-  });
-  await awaitIdle(cluster);
-  figures.cutover = await medianOf(3, (run) =>
-    underLoad(() => cluster.run("upgrade", run % 2 ? "--back" : "--finish")),
-  );
-  return figures;
 }
 
-async function medianOf(runs: number, measure: (run: number) => Promise<number>): Promise<number> {
-  const samples: number[] = [];
-  for (let run = 0; run < runs; run++) samples.push(await measure(run));
-  process.stderr.write(`    samples: ${samples.map((each) => each.toFixed(2)).join(" ")}\n`);
-  return samples.sort((a, b) => a - b)[runs >> 1]!;
+async function measureUpgradeCopy(cluster: TestCluster): Promise<number> {
+  let start = 0;
+  const begin = () => {
+    start = performance.now();
+  };
+  const { exitCode, stderr } = await cluster.disturb("Reading large", begin, "upgrade", "--to", "18");
+  if (exitCode !== 0) throw new Error(stderr);
+  return (performance.now() - start) / 1000;
 }
 
 /** Waits for the work that a bulk load leaves behind. On two cores and one disk, the next figure would otherwise measure that. */
@@ -164,8 +189,8 @@ code = subprocess.call(sys.argv[2:])
 print(resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss, file=open(sys.argv[1], "a"))
 sys.exit(code)`;
 
-/** Records peak memory in `figures`, until it is disposed of. */
-function watchMemory(cluster: TestCluster, figures: Figures): AsyncDisposable {
+/** Records peak memory in `samples`, until it is disposed of. */
+function watchMemory({ cluster, samples }: Subject): AsyncDisposable {
   const file = `${cluster.directory}/peaks`;
   cluster.before = ["python3", "-c", recordPeak, file];
   const containers = ["arbiter", "proxy", "backup"].map(
@@ -177,7 +202,7 @@ function watchMemory(cluster: TestCluster, figures: Figures): AsyncDisposable {
       for (const [name, { handle }] of containers) {
         const stats = await handle.stats({ stream: false, "one-shot": true }).catch(ignoreNotFound);
         const { active_anon = 0, inactive_anon = 0 } = stats?.memory_stats?.stats ?? {};
-        figures[name] = Math.max(figures[name] ?? 0, (active_anon + inactive_anon) / 1e6);
+        samples[name] = [Math.max(...(samples[name] ?? []), (active_anon + inactive_anon) / 1e6)];
       }
     }
   };
@@ -186,7 +211,7 @@ function watchMemory(cluster: TestCluster, figures: Figures): AsyncDisposable {
     async [Symbol.asyncDispose]() {
       isWatching = false;
       await watching;
-      figures["memory of commands"] = Math.max(...readFileSync(file, "utf8").split("\n").map(Number)) / 1000;
+      samples["memory of commands"] = [Math.max(...readFileSync(file, "utf8").split("\n").map(Number)) / 1000];
     },
   };
 }
