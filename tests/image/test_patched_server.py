@@ -81,7 +81,7 @@ class Shutdown(PatchTest):
         self.assign(self.server, controldata=lambda: Postgresql.controldata(self.server))
         run("initdb", "--no-sync", data)
         run("pg_ctl", "start", "-D", data, "-l", f"{data}/log", "-o", f"-k {data} --listen_addresses=")
-        run("psql", "-h", data, "-c", "create table to_redo ()")
+        run("psql", "-h", data, "-c", "create table public.to_redo ()")
         process = psutil.Process(int(read_text(f"{data}/postmaster.pid").split()[0]))
         self.stubs.callback(subprocess.run, ["pg_ctl", "stop", "-D", data, "-m", "immediate"], capture_output=True)
         self.stub(self.server, is_running=process)

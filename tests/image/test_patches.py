@@ -88,7 +88,7 @@ class Etcd(PatchTest):
         ):
             try:
                 self.assertEqual(self.request("/v3/lease/keepalive", status, body), {"result": {"TTL": "20"}})
-            except (etcd3.etcd.EtcdException, TypeError) as error:
+            except Exception as error:
                 self.fail(f"Patroni would demote the primary: {error!r}")
 
     def test_an_expired_lease_and_errors_of_other_requests_are_not_retried(self) -> None:

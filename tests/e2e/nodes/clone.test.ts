@@ -70,7 +70,9 @@ test("a new standby is cloned from the newest backup where that is faster, and b
     const node = standby === "pg-1" ? "pg-2" : "pg-1";
     await cluster.sql(standby, "insert into t values (0)", "app");
     await cluster.shell(node, `patronictl reinit --force --wait ${cluster.name} ${node}`);
-    const streams = async () => (await cluster.verify()).findings.every(({ ok }) => ok) || undefined;
+    // The check of the backups rightly fails once it has noticed the WAL file that this test deletes.
+    const streams = async () =>
+      (await cluster.verify()).findings.every(({ ok, check }) => ok || check === "backup") || undefined;
     await until(streams, { timeout: 60_000, onTimeout: () => new Error(`${node} does not replicate`) });
     const count = "select count(*)::int as rows from t";
     expect(await cluster.sql(node, count, "app")).toEqual(await cluster.sql(standby, count, "app"));
