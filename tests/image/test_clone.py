@@ -1,5 +1,6 @@
 """With a real primary, and real pg_basebackup and pg_verifybackup."""
 
+import contextlib
 import json
 import os
 import shutil
@@ -28,9 +29,11 @@ def sql(statement: str) -> str:
 
 def setUpModule() -> None:
     shutil.copytree("/usr/local/share/trial", PRIMARY)
-    options = f"-c listen_addresses= -c unix_socket_directories={FOLDER} -c fsync=off"
+    write_text(f"{PRIMARY}/pg_hba.conf", "local all,replication all trust\n")
+    options = f"-c wal_keep_size=1GB -c listen_addresses= -c unix_socket_directories={FOLDER} -c fsync=off"
     run("pg_ctl", "start", "--wait", "-D", PRIMARY, "-l", f"{FOLDER}/log", "-o", options)
     unittest.addModuleCleanup(run, "pg_ctl", "stop", "-D", PRIMARY, "-m", "immediate")
+    sql("create role replicator login replication; create role rewind login superuser")
     sql(f"select pg_create_physical_replication_slot('{clone.SLOT}')")
 
 
@@ -79,6 +82,31 @@ class BaseBackup(Case):
         self.assertEqual(waits, [f"refused; tries again after {each} s" for each in (1, 2, 4, 8, 16, 32, 60, 60)])
 
 
+class PreviousData(Case):
+    def setUp(self) -> None:
+        super().setUp()
+        self.replaced = f"{DATA}.replaced-1"
+        run("pg_basebackup", "-h", FOLDER, "--checkpoint=fast", "--no-sync", "-D", self.replaced)
+
+    def remaining(self) -> list[str]:
+        with contextlib.redirect_stdout(None):
+            clone.remove_replaced_data()
+        return [name.split("-")[0] for name in os.listdir(clone.volume)]
+
+    def test_is_deleted_if_the_primary_has_all_of_it(self) -> None:
+        self.assertEqual(self.remaining(), [])
+
+    def test_stays_while_the_primary_does_not_answer(self) -> None:
+        with mock.patch.object(clone.options, "connstring", f"host={FOLDER} port=1"):
+            self.assertRaisesRegex(Failure, "may have commits that the primary lacks", self.remaining)
+        self.assertTrue(os.path.exists(f"{self.replaced}/PG_VERSION"))
+
+    def test_is_kept_if_it_has_another_commit_than_the_primary_on_the_same_timeline(self) -> None:
+        run("postgres", "--single", "-F", "-D", self.replaced, "postgres", input="create table only_here ()\n")
+        sql("select pg_logical_emit_message(true, 'ahead', repeat('x', 1000000))")
+        self.assertEqual(self.remaining(), ["diverged"])
+
+
 class FromBackup(Case):
     """The repository has one backup of 10 GB, from WAL file 100 of timeline 1."""
 
@@ -94,7 +122,7 @@ class FromBackup(Case):
         replaced = {
             "info": lambda *_, **__: info,
             "read_conflict": lambda _: None,
-            "replication_command": lambda command: answers[command.split()[0]],
+            "replication_command": lambda _, command: answers[command.split()[0]],
             "run_with_progress": lambda *_: os.mkdir(f"{clone.copy}/pg_wal"),
             "subprocess": mock.Mock(run=lambda _: mock.Mock(returncode=1)),  # the repository has no WAL file
         }

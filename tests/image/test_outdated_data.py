@@ -12,7 +12,7 @@ from wal_end import WalEnd
 
 class Start(unittest.TestCase):
     def start(self, end: WalEnd | OSError, archived: WalEnd | None = None, answers: bool = True) -> Any:
-        self.patroni = patroni = mock.Mock(tags={})
+        self.patroni = patroni = mock.MagicMock(tags={})
         patroni.postgresql.configure_mock(name="pg-1", state="stopped", data_directory_empty=lambda: False)
         patroni.postgresql.data_dir = f"{self.enterContext(tempfile.TemporaryDirectory())}/data"
         patroni.ha.is_standby_cluster.return_value = False
@@ -49,6 +49,18 @@ class Start(unittest.TestCase):
         self.read.side_effect = [WalEnd(2, 500)]
         for _ in range(2):
             data.update()
+        self.assertEqual((data.may_lead(), self.patroni.tags), (True, {}))
+
+    def test_a_clone_that_lacks_what_the_node_had_flushed_has_no_vote_from_its_start(self) -> None:
+        data = self.start(WalEnd(2, 500))
+        self.patroni.postgresql.configure_mock(role="uninitialized", data_directory_empty=lambda: True)
+        data.update()
+        self.patroni.postgresql.data_directory_empty = lambda: False
+        self.read.side_effect = [WalEnd(2, 400), WalEnd(2, 500)]
+        with mock.patch.object(outdated_data, "is_unstarted_copy", return_value=True):
+            data.compare_new_clone()
+        self.assertEqual((data.may_lead(), self.patroni.tags.get("outdated")), (False, "position"))
+        data.update()
         self.assertEqual((data.may_lead(), self.patroni.tags), (True, {}))
 
     def test_only_a_manual_failover_to_this_node_overrules(self) -> None:

@@ -75,6 +75,13 @@ class Shutdown(PatchTest):
         self.server.stop(checkpoint=False, before_shutdown=lambda: None)
         self.assertEqual([call[0] for call in process.mock_calls[:3]], ["role.set", "drain", "signal_stop"])
 
+    @fails_without("Ha.demote")
+    def test_a_switchover_does_not_wait_for_the_archiver(self) -> None:
+        signal_archiver = self.stub(shared_hooks, signal_archiver=None)
+        self.stub(self.server, stop=None).side_effect = InterruptedError()
+        self.assertRaises(InterruptedError, self.ha.demote, "graceful")
+        signal_archiver.assert_called_once_with(mock.ANY, signal.SIGTERM)
+
     def test_a_server_that_has_just_crashed_finishes_its_shutdown(self) -> None:
         data = self.stubs.enter_context(tempfile.TemporaryDirectory())
         self.assign(self.server, _data_dir=data, _version_file=f"{data}/PG_VERSION")
@@ -208,25 +215,14 @@ class Standbys(PatchTest):
         self.assertTrue(os.path.isdir(folder))
         os.rmdir(folder)
 
-    def seen_by_rewind(self, is_promoted_again: bool) -> tuple[str, bool]:
-        path = f"{self.server.data_dir}/postgresql.conf"
-        self.assign(self.hooks.primary_config, saved=None)
-        self.stub(self.server, get_guc_value="", pg_ctl=False)
-        self.stub(self.server.cancellable, call=None)
-        self.stub(self.hooks.timeline, skip_used_timelines=None)
-        write_text(path, "as a primary")
-        os.utime(path, (1000, 1000))
-        self.ha.demote("immediate-nolock")
-        write_text(path, "later")
-        if is_promoted_again:
-            self.server.promote(1, CriticalTask())
-        self.ha._rewind.pg_rewind({})
-        return read_text(path), os.stat(path).st_mtime == 1000
-
-    @fails_without("Ha.demote", "Rewind.pg_rewind")
-    def test_an_old_primary_is_rewound_with_its_last_configuration_as_a_primary(self) -> None:
-        self.assertEqual(self.seen_by_rewind(is_promoted_again=False), ("as a primary", True))
-        self.assertEqual(self.seen_by_rewind(is_promoted_again=True), ("later", False))
+    @fails_without("Postgresql.remove_data_directory")
+    def test_the_data_of_one_that_is_cloned_again_is_only_renamed(self) -> None:
+        volume = Path(self.stubs.enter_context(tempfile.TemporaryDirectory()))
+        (volume / "data/base").mkdir(parents=True)
+        self.assign(self.server, _data_dir=str(volume / "data"))
+        for _ in range(2):  # again after a clone that fails
+            self.server.remove_data_directory()
+        self.assertEqual([each.name for each in volume.glob("data.replaced-*/*")], ["base"])
 
     @fails_without("Rewind._archive_ready_wals")
     def test_crash_recovery_does_not_wait_for_the_archive(self) -> None:

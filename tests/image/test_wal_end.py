@@ -6,9 +6,9 @@ import unittest
 from unittest import mock
 
 import newer_wal
-import rewind
 from programs import run
-from wal import SEGMENT, as_lsn, file_name, position
+from wal import SEGMENT, file_name, position
+from wal_commits import commits_after
 from wal_end import PAGE, WalEnd, is_restored, read_wal_end, record_restore
 
 
@@ -63,7 +63,7 @@ class RealWal(unittest.TestCase):
 
     def test_a_rewind_finds_the_commits_after_the_divergence(self) -> None:
         ends = [self.commit(), self.flushed_after("select pg_switch_wal()"), self.commit(SEGMENT), self.commit()]
-        found = [rewind.commits_after(self.data, 1, as_lsn(end.position)) for end in ends]
+        found = [commits_after(self.data, 1, end.position) for end in ends]
         self.assertEqual([None if each is None else len(each) for each in found], [2, 2, 1, 0])
 
     def test_data_counts_as_restored_only_until_its_first_promotion(self) -> None:

@@ -26,6 +26,7 @@ export const features: Readonly<Record<string, readonly string[]>> = {
     ".github/workflows/{copies,migration}.yml",
     "docs/how-to/copies.md",
   ],
+  crashes: [...elections, ...src("image/{common,jobs}/**", "operations/restore/swapData.ts")],
   databases: src("features/{databases,cdc}/**", "cluster/{roles,lostObjects}.ts"),
   docker: [
     dockerPlugin,

@@ -209,7 +209,7 @@ export class Hosts implements Disposable {
 
   private disk = (host: number): string => `${this.folder}/${host}.disk`;
   /** Only a running host has its disk mounted, so that nothing stays mounted when the host ends. */
-  private mountPoint = (host: number): string => `/proc/${this.first.get(host)}/root${this.folder}/${host}`;
+  mountPoint = (host: number): string => `/proc/${this.first.get(host)}/root${this.folder}/${host}`;
 
   private async prepareDisk(host: number): Promise<void> {
     const disk = this.disk(host);

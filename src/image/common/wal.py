@@ -10,7 +10,7 @@ SEGMENT = 16 * 1024 * 1024  # bytes per WAL segment
 NEW_HISTORY = "begins"
 # Seconds for which an old primary may keep writing before it notices that it was replaced.
 DEMOTION_DELAY = 60
-# EMPTY_COMMIT writes a commit record without changing a row. By the prefix, `rewind` distinguishes it from commits of clients.
+# EMPTY_COMMIT writes a commit record without changing a row. By the prefix, `wal_commits` distinguishes it from commits of clients.
 MESSAGE_PREFIX = "postgres-cluster"
 EMPTY_COMMIT = f"select pg_logical_emit_message(true, '{MESSAGE_PREFIX}', '')"
 # The slot that retains WAL until it is archived (see `archive_slot`). No node's slot can have this name.
@@ -65,6 +65,11 @@ class History:
         """Parses the timeline's history file."""
         lines = re.findall(r"^\s*(\d+)\s+([0-9A-F]+/[0-9A-F]+)", text, re.MULTILINE)
         return History(timeline, tuple((int(each), position(end)) for each, end in lines))
+
+    def starts(self) -> list[tuple[int, int]]:
+        """All timelines of this history, oldest first, each with the position where it starts."""
+        timelines = [*(each for each, _ in self.ancestors), self.timeline]
+        return list(zip(timelines, [0, *(end for _, end in self.ancestors)], strict=True))
 
     def timeline_until(self, end: int) -> int:
         """The timeline that wrote the WAL just before the position `end`."""

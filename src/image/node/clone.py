@@ -9,6 +9,7 @@ what was verified, and NODE_PROGRESS has the current step. A reserve of disk spa
 import argparse
 import contextlib
 import datetime
+import glob
 import json
 import os
 import shutil
@@ -21,13 +22,16 @@ from typing import Any
 
 import tablespaces
 from disk_space import NoDiskSpace, require_disk_space
-from files import rename_folder, read_text, write_text
+from diverged_data import keep_if_diverged
+from files import rename_folder, read_text, sync_path, write_text
 from pgbackrest import background_processes
 from programs import Failure, run, run_with_progress
 from progress import NODE_PROGRESS, Meter
 from repository import info
 from timeline_conflict import read_conflict
 from wal import SEGMENT, History, position
+from wal_directory import REPLACED
+from wal_source import replication_command
 
 FAILURES = f"{NODE_PROGRESS}.failures"
 SLOT = socket.gethostname().replace("-", "_")
@@ -131,17 +135,11 @@ def take_base_backup() -> dict[str, Any]:
 # ---- From the newest backup
 
 
-def replication_command(command: str) -> list[str]:
-    """Runs a command of the replication protocol on the primary, and returns the fields of its result."""
-    output = run("psql", "-XAt", f"{options.connstring} replication=true", "-c", command, timeout=10)
-    return output.rstrip("\n").split("|")
-
-
 def restore_backup(needed: int) -> dict[str, Any] | None:
     """Restores the newest backup. Returns None if pg_basebackup is the better choice: for a small database, or with much WAL to replay."""
     if needed < WAL_FACTOR * SEGMENT:
         return None
-    system, timeline, now, _database = replication_command("IDENTIFY_SYSTEM")
+    system, timeline, now, _database = replication_command(options.connstring, "IDENTIFY_SYSTEM")
     stanza_info = info(options.stanza, timeout=10)  # fails early: the dead host may be the backup host
     if not stanza_info["backup"] or read_conflict(options.stanza):
         return None
@@ -152,7 +150,7 @@ def restore_backup(needed: int) -> dict[str, Any] | None:
     # Lower timeline numbers may be missing: a restored cluster skips some.
     backup_timeline = int(backup["archive"]["stop"][:8], 16)
     histories = {
-        each: replication_command(f"TIMELINE_HISTORY {each}")[1]
+        each: replication_command(options.connstring, f"TIMELINE_HISTORY {each}")[1]
         for each in range(max(2, backup_timeline), int(timeline) + 1)
     }
     history = History.read(int(timeline), histories.get(int(timeline), ""))
@@ -180,7 +178,7 @@ def restore_backup(needed: int) -> dict[str, Any] | None:
     while subprocess.run([*get, name := history.file(segment), f"{copy}/pg_wal/{name}"]).returncode == 0:
         segment += 1
         meter.update(segment * SEGMENT - start)
-    _type, restart_lsn, _timeline = replication_command(f"READ_REPLICATION_SLOT {SLOT}")
+    _type, restart_lsn, _timeline = replication_command(options.connstring, f"READ_REPLICATION_SLOT {SLOT}")
     if not restart_lsn or position(restart_lsn) // SEGMENT > segment:
         raise Failure(
             f"WAL is missing between the end of the archive and the node's slot on the primary (restart_lsn: {restart_lsn or 'none'})"
@@ -188,8 +186,22 @@ def restore_backup(needed: int) -> dict[str, Any] | None:
     return {"files": files, "bytes": size, "backup": backup["label"]}
 
 
+def remove_replaced_data() -> None:
+    """Deletes the node's previous data, which Patroni has renamed, unless it has commits that the primary lacks."""
+    for replaced in glob.glob(f"{glob.escape(options.datadir)}{REPLACED}*"):
+        set_progress("comparing the previous data with the primary")
+        if kept := keep_if_diverged(replaced, options.connstring):
+            print(f"clone: {kept}", flush=True)
+            continue
+        # Under this name, a half-deleted directory is not examined again.
+        shutil.rmtree(copy, ignore_errors=True)
+        os.rename(replaced, copy)
+        sync_path(volume)
+        tablespaces.remove_data(copy)
+
+
 def remove_leftovers() -> None:
-    """Removes what is left of an interrupted run, and of the data that this copy replaces."""
+    """Removes what is left of an interrupted clone or rewind."""
     for each in (copy, f"{options.datadir}.rewinding"):
         shutil.rmtree(each, ignore_errors=True)
     tablespaces.clear(tablespaces.locations(options.connstring), volume)
@@ -204,6 +216,7 @@ def drop_invalid_slot() -> None:
 
 def create_copy() -> dict[str, Any]:
     """Creates the copy and returns its report. Any problem with the backups falls back to pg_basebackup."""
+    remove_replaced_data()
     remove_leftovers()
     drop_invalid_slot()
     needed = size_of_primary()
@@ -225,6 +238,7 @@ def main() -> None:
         "seconds": round(time.monotonic() - started, 2),
     }
     write_text(f"{volume}/clone.json", json.dumps(report))
+    write_text(f"{copy}/standby.signal", "")  # so that the copy never starts as a primary, even with `pg_ctl`
     rename_folder(copy, options.datadir)
     with contextlib.suppress(FileNotFoundError):
         os.remove(FAILURES)

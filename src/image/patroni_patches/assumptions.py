@@ -42,7 +42,7 @@ ASSUMPTIONS = {
     # Standbys
     "Ha.follow": "ha:Ha.follow: _handle_rewind_or_reinitialize check_recovery_conf",
     "Postgresql.follow": "ha:Ha.recover: state_handler follow node_to_follow",
-    "Rewind.pg_rewind": "postgresql.rewind:Rewind.execute: stop pg_rewind",
+    "Postgresql.remove_data_directory": "postgresql.bootstrap:Bootstrap.create_replica: remove_data_directory cancellable call",
     "Rewind._archive_ready_wals": "postgresql.rewind:Rewind.ensure_clean_shutdown: _archive_ready_wals",
     # Synchronous replication and slots
     "ConfigHandler.write_postgresql_conf": "postgresql.config:ConfigHandler.set_synchronous_standby_names: _server_parameters write_postgresql_conf",

@@ -1,25 +1,23 @@
 """Clones a standby again when the primary no longer has the WAL that it needs. Patroni would wait for that WAL forever."""
 
-import contextlib
 import logging
 import os
 import re
-import select
 from typing import Any
 
-import psycopg2
+from control_file import control_timeline
 from local_server import children
-from psycopg2 import extras
+from programs import Failure
 from upstream_member import upstream_member
 from wal import SEGMENT, as_lsn, newest_timeline, position, segment
 from wal_directory import WAL, local_history
+from wal_source import read_wal
 
 logger = logging.getLogger(__name__)
 
 # No row while the standby still has local WAL to replay.
 WAITS_AT = """select greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn())::text from pg_stat_activity
     where backend_type = 'startup' and wait_event in ('RecoveryRetrieveRetryInterval', 'RecoveryWalStream')"""
-UNDEFINED_FILE = "58P01"
 
 
 def timeline_after(timeline: int | None, lsn: str) -> int | None:
@@ -31,10 +29,7 @@ def timeline_after(timeline: int | None, lsn: str) -> int | None:
 def timeline_of(number: int, control: dict[str, str]) -> int:
     """The timeline that a starting standby needs a segment from, given the output of pg_controldata. The timeline in its process title
     is only the oldest one on which it has looked for the file. A diverged standby gets its own timeline, not the primary's."""
-    own = max(
-        int(control.get(key, 0)) for key in ("Latest checkpoint's TimeLineID", "Min recovery ending loc's timeline")
-    )
-    return local_history(own).timeline_until((number + 1) * SEGMENT)
+    return local_history(control_timeline(control)).timeline_until((number + 1) * SEGMENT)
 
 
 class AutoReinit:
@@ -82,14 +77,8 @@ class AutoReinit:
         if not timeline:
             return False
         primary = upstream_member(self.ha).conn_kwargs(self.server.config.replication)
-        parameters = {**primary, "connect_timeout": 3, "connection_factory": extras.PhysicalReplicationConnection}
         try:
-            with contextlib.closing(psycopg2.connect(**parameters)) as connection:
-                stream = connection.cursor()
-                stream.start_replication(start_lsn=lsn, timeline=timeline)
-                while not stream.read_message() and select.select([stream], [], [], 1)[0]:
-                    pass
-        except psycopg2.Error as error:
-            logger.info("the primary does not send the WAL from %s on: %s", lsn, str(error).strip())
-            return error.pgcode == UNDEFINED_FILE
-        return False
+            return read_wal(timeline, position(lsn), 1, **primary) is None
+        except Failure as failure:
+            logger.info("the primary does not send the WAL from %s on: %s", lsn, failure)
+            return False

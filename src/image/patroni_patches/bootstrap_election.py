@@ -66,6 +66,10 @@ class BootstrapElection:
         has_won = is_healthiest() if self.is_patronis_decision() else self.has_most_wal()
         return has_won and self.data.may_lead()
 
+    def is_by_quorum(self) -> bool:
+        """Whether the votes of an election would now prove that the winner has every acknowledged commit."""
+        return self.ha.sync_mode_is_active() if self.is_patronis_decision() else global_config.is_quorum_commit_mode
+
     def is_failover_allowed(self) -> bool:
         return self.has_run or self.ha.is_synchronous_mode()
 
@@ -113,9 +117,9 @@ class BootstrapElection:
                 extents[status.member.name] = (status.timeline, status.in_recovery is False, status.wal_position)
         empty = [name for name, member in members.items() if not member.data.get("has_data")]
         missing = [name for name in names if name not in extents and name not in empty]
-        self.missing = (
-            missing if len(missing) > self.tolerated_missing() or (missing and self.is_in_grace_period()) else []
-        )
+        # A node without data may have acknowledged commits before its clone began, so it stands in for no other node.
+        too_many = len(missing) + len(empty) > self.tolerated_missing()
+        self.missing = missing if missing and (too_many or self.is_in_grace_period()) else []
         if self.missing:
             logger.info(
                 "bootstrap election: etcd has no leader, waiting for %s, which may have newer data", ", ".join(missing)

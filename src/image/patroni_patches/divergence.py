@@ -1,9 +1,6 @@
-"""Detects a standby whose WAL has diverged from the primary's, and records what the `rewind` program needs to decide on its data."""
+"""Detects a standby whose WAL has diverged from the primary's, and records a forced failover for `diverged_data`."""
 
-import contextlib
-import os
 import time
-from collections.abc import Callable
 from typing import Any
 
 from files import read_text, write_text
@@ -36,7 +33,7 @@ class DivergenceCheck:
 
 
 def record_forced_failover(ha: Any) -> bool:
-    """Records the timeline that a manual failover ends, since the elected node may lack acknowledged commits. The file
+    """Records the timeline that a manual failover ends, whose loss of commits the operator has accepted. The file
     is in the data directory, so that every other node gets a copy. Returns whether the promotion may proceed."""
     if not ha.cluster.failover.leader:
         server = ha.state_handler
@@ -45,26 +42,3 @@ def record_forced_failover(ha: Any) -> bool:
             return False
         write_text(path, f"{read_text(path, absent='')}{timeline}\n")
     return True
-
-
-class PrimaryConfigKeeper:
-    """Shows `rewind` the postgresql.conf that the server had as a primary. Patroni rewrites the file as soon as it restarts an isolated or
-    frozen primary as a standby. The saved copy is lost when the container restarts; `rewind` then sets doubtful data aside."""
-
-    def __init__(self, data: str) -> None:
-        self.path = f"{data}/postgresql.conf"
-        # The file's content and modification time.
-        self.saved: tuple[str, int] | None = None
-
-    def save(self) -> None:
-        self.saved = None
-        # The demotion must proceed even if the disk fails.
-        with contextlib.suppress(OSError):
-            self.saved = read_text(self.path), os.stat(self.path).st_mtime_ns
-
-    def restore_and_rewind(self, rewind: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
-        if self.saved:
-            content, at = self.saved
-            write_text(self.path, content)
-            os.utime(self.path, ns=(at, at))
-        return rewind(*arguments, **options)

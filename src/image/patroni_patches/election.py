@@ -58,7 +58,8 @@ class Votes:
         # lacks commits which the standby has acknowledged.
         if status.in_recovery and status.data.get("replays") and self.ha.is_synchronous_mode():
             return False
-        if status.data.get("tags", {}).get("outdated") == "position" and not self.is_forced_candidate(member):
+        has_lost_wal = status.data.get("tags", {}).get("outdated") in ("position", "damaged")
+        if has_lost_wal and not self.is_forced_candidate(member):
             return False
         return not self.is_ahead_but_ineligible(status)
 

@@ -1,7 +1,8 @@
 """Keeps a node from leading if its data is older than what etcd or the WAL archive knows. See ADR 0092.
 
-Data goes back only while a node is down: its disk is not mounted, or was reset to a snapshot. So a node compares its
-WAL from its start until it has passed once, and a later failover waits for nothing. `bootstrap_election` calls this.
+Data goes back only while a node is down, because its disk is not mounted or was reset to a snapshot, and by a clone from
+a backup. So a node compares its WAL from then until it has passed once, and a later failover waits for nothing.
+`bootstrap_election` calls this.
 """
 
 import logging
@@ -12,6 +13,7 @@ import time
 from collections.abc import Callable
 from typing import Any, Literal, NamedTuple
 
+from data_directory import is_damaged_clone, is_unstarted_copy
 from etcd_gateway import decode
 from files import read_text, write_text
 from monotonic_clock import clock
@@ -38,7 +40,7 @@ class Outdated(NamedTuple):
     """Published as the tags `outdated` and `outdated_detail`, which `status` and the other nodes read."""
 
     # Only `position` shows that the node has lost WAL. By `timeline` and `archive`, it may just never have received it.
-    kind: Literal["position", "timeline", "archive", "unreadable", "promoted"]
+    kind: Literal["position", "timeline", "archive", "unreadable", "promoted", "damaged"]
     detail: str
 
 
@@ -92,6 +94,7 @@ class OutdatedData:
         self.patroni, self.ha, self.server = patroni, patroni.ha, patroni.postgresql
         self.late_report = f"{os.path.dirname(self.server.data_dir)}/{LATE_REPORT}"
         self.has_passed = False
+        self.was_empty = False
         self.outdated: Outdated | None = None
         self.archive: ArchiveComparison | None = None
         # As etcd had them when this node started: the end of the cluster's WAL, and how much of it this node had flushed.
@@ -102,8 +105,9 @@ class OutdatedData:
 
     def update(self) -> None:
         previous = self.outdated
-        if not self.has_passed and (self.ha.is_standby_cluster() or self.server.data_directory_empty()):
-            self.accept()  # a standby site is promoted only by an operator, and a clone comes from the primary
+        if (not self.has_passed or self.server.role == "uninitialized") and self.server.data_directory_empty():
+            self.was_empty = True
+            self.accept()
         is_primary = self.server.state == "running" and self.server.role in ("primary", "promoted")
         self.has_passed = self.has_passed or is_primary
         self.outdated = None if self.has_passed else self.compare_with_etcd()
@@ -117,16 +121,34 @@ class OutdatedData:
             logger.warning("this node does not lead until it has caught up: %s", self.outdated.detail)
         self.publish()
 
+    def compare_new_clone(self) -> None:
+        """Before a server starts. A clone from a backup ends where the archive does, and may lack commits that this node
+        has acknowledged before. It has no vote until it has them again."""
+        if self.was_empty and is_unstarted_copy(self.server.data_dir):
+            with self.ha._async_executor:  # the lock of the HA loop
+                cluster = self.ha.cluster
+                self.recorded, self.flushed = WalEnd(cluster.timeline, cluster.status.last_lsn), self.read_flushed()
+                self.was_empty = self.has_passed = False
+                self.update()
+
+    def read_flushed(self) -> int:
+        """The primary publishes its own flush position, and that of each standby's slot."""
+        return (self.ha.cluster.status.slots or {}).get(slot_name_from_member_name(self.server.name)) or 0
+
     def compare_with_etcd(self) -> Outdated | None:
         cluster = self.ha.cluster
         try:
+            if self.recorded is None and is_damaged_clone(self.server):
+                return Outdated("damaged", "an interrupted clone has left it with WAL that the primary never wrote")
+            if self.ha.is_standby_cluster():  # only an operator promotes a standby site
+                self.ignore_archive()
+                return None
             end = read_wal_end(self.server.data_dir)
         except OSError as error:
             return Outdated("unreadable", f"its WAL cannot be read: {error}")
         if self.recorded is None:
             self.recorded = WalEnd(max(cluster.timeline, self.claimed_timeline()), cluster.status.last_lsn)
-            # The primary publishes its own flush position, and that of each standby's slot.
-            self.flushed = (cluster.status.slots or {}).get(slot_name_from_member_name(self.server.name)) or 0
+            self.flushed = self.read_flushed()
             if not is_restored(self.server.data_dir, end):
                 self.archive = ArchiveComparison(self.patroni, end, self.recorded)
                 threading.Thread(target=self.archive.run, daemon=True).start()
@@ -198,6 +220,11 @@ class OutdatedData:
     def recover(self, recover: Callable[[], str]) -> str:
         """Wraps `Ha.recover`, which starts the server. Its crash recovery in single-user mode would extend an outdated
         copy's WAL to the next segment, which hides what is missing. As a standby, the server replays without writing."""
+        if self.outdated and self.outdated.kind == "damaged":
+            refusal = self.ha.reinitialize()
+            return f"not starting on a damaged clone: {refusal or 'cloning this node again'}"
+        if is_unstarted_copy(self.server.data_dir):
+            self.skip_crash_recovery()
         awaits_archive = self.awaits_archive() and not self.outdated
         if not awaits_archive and not self.is_outdated():
             return recover()
@@ -208,8 +235,12 @@ class OutdatedData:
                 self.ha.update_lock()
             return "comparing this node's data with the WAL archive"
         if has_crashed and self.has_lost_wal():
-            self.ha._crash_recovery_started = clock.time()
+            self.skip_crash_recovery()
         return recover()
+
+    def skip_crash_recovery(self) -> None:
+        """Patroni runs it at most once for each start."""
+        self.ha._crash_recovery_started = clock.time()
 
     def has_lost_wal(self) -> bool:
         """For an old primary. One that has only missed a failover needs its crash recovery, to be rewound."""

@@ -9,6 +9,7 @@ from functools import partial
 from typing import Any
 
 import certificate
+from data_directory import rename_for_removal
 from disconnected_standbys import DisconnectedStandbys
 from etcd_client import await_etcd, nearest_first, retry_failed_renewal, set_tcp_nodelay, with_short_timeout
 from election import report_replaying, with_connect_timeout
@@ -96,6 +97,7 @@ def apply(start_server: Callable[..., None]) -> None:
     wrap(ConfigHandler, "write_postgresql_conf", write_standby_names)
     wrap(Postgresql, "synchronous_standby_names", collapse_star)
     wrap(Postgresql, "stop", drain_and_stop)
+    replace(Postgresql, "remove_data_directory", rename_for_removal)
     replace(Config, "save_cache", save_dynamic_configuration)
     wrap(psycopg, "connect", with_session_options)
     # A rewind or a crash recovery would first wait for each queued file to be archived; `archive_takeover` queues them later.
@@ -114,9 +116,9 @@ def patch_instance_and_run(run: Callable[[Any], None], patroni: Any) -> None:
     wrap(patroni.dcs, "touch_member", hooks.election.touch_member)
     wrap(patroni.ha, "recover", hooks.election.data.recover)
     wrap(patroni.ha, "process_unhealthy_cluster", hooks.switchover.cancel_if_stalled)
-    wrap(patroni.ha._rewind, "pg_rewind", hooks.primary_config.restore_and_rewind)
     wrap(server, "set_state", hooks.role.set_and_wake)
     wrap(server.sync_handler, "current_state", DisconnectedStandbys(server).keep_votes)
+    add_endpoint(RestApiHandler, "lossless_promotions", hooks.promotions.read)
     add_endpoint(RestApiHandler, "missing_slots", hooks.slot_sync.missing)
     # For a switchover, whose candidate catches up while the primary still accepts writes.
     add_endpoint(RestApiHandler, "unblock", hooks.conflicts.terminate_blockers, "POST")
@@ -142,4 +144,4 @@ def expect_internals(patroni: Any) -> None:
     expect(server.config, "_postgresql_conf_mtime", "_server_parameters", "primary_conninfo_params", "format_dsn")
     expect(server.config, "rewind_credentials", "_postgresql")
     expect(server.slots_handler, "_query")
-    expect(server, "scope", "pg_stat_replication", "_postmaster_proc")
+    expect(server, "scope", "pg_stat_replication", "_postmaster_proc", "wal_dir")

@@ -9,10 +9,11 @@ from typing import Any
 from archive_takeover import ArchiveTakeover
 from auto_reinit import AutoReinit
 from bootstrap_election import BootstrapElection
-from divergence import DivergenceCheck, PrimaryConfigKeeper, record_forced_failover
+from divergence import DivergenceCheck, record_forced_failover
 from election import Votes
 from fast_failover import FastFailover
 from local_server import signal_archiver
+from lossless_promotions import LosslessPromotions
 from member_slots import recreate_invalid_slots
 from patching import wrap
 from patroni.ha import _MemberStatus
@@ -44,7 +45,7 @@ class SharedHooks:
         self.archive = ArchiveTakeover(self.server)
         self.conflicts = RecoveryConflicts(patroni)
         self.divergence = DivergenceCheck(self.ha)
-        self.primary_config = PrimaryConfigKeeper(self.server.data_dir)
+        self.promotions = LosslessPromotions(patroni)
         self.reinit = AutoReinit(patroni)
         self.slot_sync = SlotSync(patroni)
         self.slot_priority = SlotPriority(patroni)
@@ -85,7 +86,9 @@ class SharedHooks:
         return _MemberStatus.unknown(member)
 
     def is_elected(self, is_healthiest: Callable[[], bool]) -> bool:
-        return not self.fast_failover.was_replaced() and self.election.is_elected(is_healthiest)
+        has_won = not self.fast_failover.was_replaced() and self.election.is_elected(is_healthiest)
+        self.promotions.note_election(has_won and self.election.is_by_quorum())
+        return has_won
 
     def is_elected_on_request(self, is_elected: Callable[[], bool | None]) -> bool | None:
         return self.switchover.require_votes(is_elected) and record_forced_failover(self.ha)
@@ -93,10 +96,11 @@ class SharedHooks:
     def is_failover_possible(self, is_possible: Callable[..., bool], *, cluster_lsn: int = 0, **options: Any) -> bool:
         """With `cluster_lsn`, the caller is a primary that has written its last WAL and is still running."""
         ask = lambda: self.election.is_failover_allowed() and is_possible(cluster_lsn=cluster_lsn, **options)
-        return await_successor(self.server, ask) if cluster_lsn else ask()
+        if cluster_lsn:
+            return await_successor(self.server, ask)
+        return ask() and self.switchover.await_candidate(is_possible)
 
     def demote(self, demote: Callable[[str], Any], mode: str) -> Any:
-        self.primary_config.save()
         if mode == "graceful":
             # Archiving the last file would take a quarter of a second of CPU time while clients wait. The archiver
             # now idles until the server stops; if that takes over a minute, a new one starts.
@@ -104,6 +108,7 @@ class SharedHooks:
         return demote(mode)
 
     def follow(self, follow: Callable[..., str], *arguments: Any, **options: Any) -> str:
+        self.promotions.is_pending = False  # another node has taken the leader key first
         if message := self.reinit.start_if_needed():
             return message
         self.divergence.request_if_stalled()
@@ -111,6 +116,7 @@ class SharedHooks:
 
     def configure_standby(self, follow: Callable[..., Any], member: Any, *arguments: Any, **options: Any) -> Any:
         self.standby_site.keep_role_on_disk()
+        self.election.data.compare_new_clone()
         primary = self.server.config.primary_conninfo_params(member)
         if primary and not self.server.is_running():
             create_missing_folders(self.server.data_dir, self.server.config.format_dsn(primary))
@@ -118,7 +124,6 @@ class SharedHooks:
 
     def promote(self, promote: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
         self.site_promotion.before_promotion()
-        self.primary_config.saved = None
         self.timeline.skip_used_timelines()
         self.role.wake_if_outdated()
         with without_clients(self.server.is_running()):
@@ -137,6 +142,7 @@ class SharedHooks:
     def sync_slots(self, sync: Callable[[Any, Any], Any], cluster: Any, tags: Any) -> Any:
         """Runs every second. Errors, as from a stopping server, are only logged: Patroni would demote the primary."""
         for task, step in {
+            "record the promotion": self.promotions.record_if_promoted,
             "recreate invalid slots": lambda: recreate_invalid_slots(self.server, cluster, self.link.replies),
             "count synchronized slots": lambda: self.slot_priority.update(cluster),
             "check slot synchronization": self.slot_sync.start_if_needed,

@@ -8,9 +8,16 @@ import time
 from collections.abc import Callable
 from typing import Any
 
+from patroni import psycopg
+from patroni.exceptions import PatroniException
+from wal import EMPTY_COMMIT
+
 logger = logging.getLogger(__name__)
 
 TIMEOUT = 10  # seconds without a leader; more than `slot_priority` yields
+CATCH_UP_TIMEOUT = 5  # seconds; the HA loop waits meanwhile, so this must be well below the lease
+# Returns a WAL position that no standby had before. An idle cluster would not show that one receives nothing.
+WRITE_WAL = f"{EMPTY_COMMIT} - '0/0', set_config('synchronous_commit', 'local', true)"
 
 
 class Switchover:
@@ -18,6 +25,28 @@ class Switchover:
         self.ha = ha
         # The version of /failover, and when that was first seen without a leader.
         self.version, self.since = None, 0.0
+
+    def await_candidate(self, is_failover_possible: Callable[..., bool]) -> bool:
+        """On a primary that is about to stop on request: whether the candidate catches up while clients still write. The
+        shutdown would wait for it until `wal_sender_timeout`. True in any other situation."""
+        ha, server = self.ha, self.ha.state_handler
+        if not (ha.cluster.failover and ha.has_lock(False) and (server.role, server.state) == ("primary", "running")):
+            return True
+        try:
+            ((written, _),) = server.query(WRITE_WAL, retry=False)
+        except (psycopg.Error, PatroniException) as error:  # a reason to switch over, rather than to refuse
+            logger.warning("switchover: the primary cannot write WAL: %s", error)
+            written = ha.cluster.status.last_lsn
+        deadline = time.monotonic() + CATCH_UP_TIMEOUT
+        while not is_failover_possible(cluster_lsn=int(written)):
+            if time.monotonic() > deadline:
+                standby = ha.cluster.failover.candidate or "a standby"
+                logger.warning(
+                    "switchover: %s has not received the primary's WAL within %s s", standby, CATCH_UP_TIMEOUT
+                )
+                return False
+            time.sleep(0.1)
+        return True
 
     def require_votes(self, is_elected: Callable[[], bool | None]) -> bool | None:
         """Patroni promotes a named candidate without a vote. If the primary has died, or lost its connection to the candidate, another

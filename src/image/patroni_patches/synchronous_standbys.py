@@ -10,7 +10,6 @@ from collections.abc import Callable
 from typing import Any
 
 from bootstrap_election import declared_nodes
-from files import sync_path
 from patroni.dcs import slot_name_from_member_name
 from patroni.postgresql.sync import parse_sync_standby_names
 
@@ -35,9 +34,6 @@ def write_standby_names(write: Callable[..., None], self: Any, configuration: An
         slots = sorted(map(slot_name_from_member_name, parse_sync_standby_names(value).members))
     configuration["synchronized_standby_slots"] = ",".join(slots)
     write(self, configuration)
-    if not value and self._postgresql.role == "primary":
-        # With the previous file, `rewind` would take the next commits for unacknowledged after a power failure.
-        sync_path(self.postgresql_conf)
 
 
 def collapse_star(query: Callable[[Any], str], self: Any) -> str:

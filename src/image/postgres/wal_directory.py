@@ -10,6 +10,8 @@ from wal import History
 WAL = "/var/lib/postgresql/data/pg_wal"
 # In the data directory: the timelines that a manual failover has ended, one per line.
 FORCED_FAILOVERS = "forced_failovers"
+# Appended, with a number, to the name of a data directory that a clone is about to replace.
+REPLACED = ".replaced-"
 
 
 def local_history(timeline: int, folder: str = WAL) -> History:

@@ -58,3 +58,10 @@ class MostWal(unittest.TestCase):
         self.assertFalse(self.election.has_most_wal())
         self.now += bootstrap_election.GRACE_SECONDS
         self.assertTrue(self.election.has_most_wal())
+
+    def test_a_node_that_is_being_cloned_does_not_stand_in_for_a_missing_one(self) -> None:
+        self.reported(pg_1=0, pg_2=500)
+        self.patroni.ha.cluster.members[0].data["has_data"] = False
+        for self.now in (100, 200):
+            self.assertFalse(self.election.has_most_wal())
+        self.assertEqual(self.election.missing, ["pg-3"])

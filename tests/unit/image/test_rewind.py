@@ -10,6 +10,7 @@ from typing import Any
 from unittest import mock
 
 from wal import file_name, is_wal_file
+from wal_commits import commits_after
 
 with mock.patch.dict(sys.modules, psycopg2=mock.MagicMock(), psutil=mock.MagicMock()):  # which only the image has
     import rewind
@@ -37,8 +38,8 @@ class CommitsAfter(unittest.TestCase):
             for name in (file_name(1, 3), file_name(2, 3), file_name(2, 4)):  # the last one is recycled
                 with open(f"{data}/pg_wal/{name}", "wb") as file:
                     file.write(bytes(8) + (0x3000000).to_bytes(8, sys.byteorder))
-            commits = rewind.commits_after(data, 1, "0/3000200")
-            return None if commits is None else [each.microsecond for each in commits]
+            commits = commits_after(data, 1, 0x3000200)
+            return None if commits is None else [each.at.microsecond for each in commits]
 
     def test_wal_that_cannot_be_read_is_not_taken_for_wal_without_commits(self) -> None:
         self.assertEqual(self.found_in(), [])
