@@ -87,11 +87,14 @@ export async function swapData(plan: ClusterPlan, image: string, seedNodes: read
   await stopAll(plan.nodes.filter(isSeed));
   await stopAll(plan.containers.filter(({ role }) => role === "arbiter" || role === "backup"));
   const asideName = `before-${new Date().toISOString().slice(0, 19).replaceAll(":", "-")}`;
-  const kept = await onEachHost(plan, "exchange", image, async (job, nodes) => {
+  // On all hosts before any swap, so that the restored data never starts beside old data after an interruption.
+  await onEachHost(plan, "clear", image, async (job, nodes) => {
     // etcd must not remember anything about the old data.
-    await job.run(["sh", "-ec", `rm -rf ${paths.etcd}/*`]);
+    await job.run(["sh", "-ec", `rm -rf ${paths.etcd}/*; sync --file-system ${paths.etcd}`]);
     // The other nodes re-clone the restored one. On a new machine they have no volume yet.
     for (const { name } of nodes.filter((node) => !isSeed(node))) await job.run([...swapProgram, "remove", name]);
+  });
+  const kept = await onEachHost(plan, "exchange", image, async (job, nodes) => {
     const swapped: string[] = [];
     for (const { name } of nodes.filter(isSeed)) {
       if ((await job.run([...swapProgram, "swap", name, asideName])) !== "") swapped.push(name);
