@@ -1,11 +1,14 @@
 import { globSync, writeFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { ContainerNotRunning, hasStatusCode } from "../../../src/docker/container.ts";
+import { setBreakpoint } from "../../support/breakpoint.ts";
 import type { ClusterOnHosts } from "../../support/clusterOnHosts.ts";
+import { soon } from "../../support/nodes.ts";
+import { crashPoints, type Operation } from "../crashes/crashPoints.ts";
 import type { Fault, FaultKind } from "./schedule.ts";
 
-/** Causes a fault on a host, and returns what ends it. Undefined if its container is not running. */
-type Inject = (on: ClusterOnHosts, host: number) => Promise<(() => Promise<unknown>) | undefined>;
+/** Causes a fault on a host, and returns what ends it. Undefined if the other faults have prevented it. */
+type Inject = (on: ClusterOnHosts, host: number, fault: Fault) => Promise<(() => Promise<unknown>) | undefined>;
 
 const others = (host: number) => [(host % 3) + 1, ((host + 1) % 3) + 1] as const;
 
@@ -30,6 +33,30 @@ const pause =
     const isVersion1 = file.endsWith("freezer.state");
     writeFileSync(file, isVersion1 ? "FROZEN" : "1");
     return async () => writeFileSync(file, isVersion1 ? "THAWED" : "0");
+  };
+
+/** The command may refuse or fail because of the other faults. It must end, and lose nothing. */
+const patronictl = ({ cluster }: ClusterOnHosts, host: number, ...args: readonly string[]) =>
+  cluster.container(`pg-${host}`).exec(["timeout", "60", "patronictl", ...args]);
+
+const onMember =
+  (command: "restart" | "reinit"): Inject =>
+  async (on, host) => {
+    await patronictl(on, host, command, "--force", on.cluster.name, `pg-${host}`);
+    return async () => {};
+  };
+
+/** Kills a node at one of the crash points of an operation, which `begin` causes. */
+const killDuring =
+  (operations: readonly Operation[], begin: (...args: Parameters<Inject>) => Promise<unknown>): Inject =>
+  async (on, host, fault) => {
+    const points = crashPoints.filter(([operation]) => operations.includes(operation));
+    // The fault's duration is a random number that the seed repeats.
+    const [, , opens] = points[Math.round(fault.seconds * 10) % points.length]!;
+    using breakpoint = await setBreakpoint(on.hosts, host, opens);
+    await begin(on, host, fault);
+    if ((await breakpoint.reached(45_000)) === undefined) return undefined;
+    return await injectors["kill container"](on, host, fault);
   };
 
 const injectors: Readonly<Record<FaultKind, Inject>> = {
@@ -67,13 +94,33 @@ const injectors: Readonly<Record<FaultKind, Inject>> = {
     const ended = cluster.try("switchover");
     return () => ended;
   },
+  "kill during clone": killDuring(["reinit", "clone"], onMember("reinit")),
+  "kill during rewind": killDuring(["rewind"], async ({ cluster }, host) => {
+    const { handle } = cluster.container(`pg-${host}`);
+    await handle.kill();
+    await handle.start();
+  }),
+  "patronictl restart": onMember("restart"),
+  "patronictl reinit": onMember("reinit"),
+  async "patronictl switchover"(on, host) {
+    await patronictl(on, host, "switchover", "--force", "--candidate", `pg-${host}`);
+    return async () => {};
+  },
+  async "patronictl pause"(on, host) {
+    await patronictl(on, host, "pause");
+    const isResumed = async () => {
+      const { stdout, stderr } = await patronictl(on, host, "resume");
+      return /Success|not paused/.test(stdout + stderr);
+    };
+    return () => soon("the cluster is resumed", isResumed);
+  },
 };
 
-/** Returns once the fault is over: false if its container was just being restarted by Docker, so that nothing was done. */
+/** Returns once the fault is over: false if it was prevented, as when Docker was just restarting its container. */
 export async function inject(on: ClusterOnHosts, primary: number, fault: Fault): Promise<boolean> {
   await delay(fault.start * 1000);
   const host = ((primary - 1 + fault.target) % 3) + 1;
-  const end = await injectors[fault.kind](on, host).catch((error) => {
+  const end = await injectors[fault.kind](on, host, fault).catch((error) => {
     if (hasStatusCode(error, 409) || error instanceof ContainerNotRunning) return undefined;
     throw error;
   });

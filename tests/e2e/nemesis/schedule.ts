@@ -1,6 +1,6 @@
 import fc from "fast-check";
 
-/** Each affects one node, or its host's Docker Engine. A host has one of these at a time. */
+/** Each affects or runs in one node, or affects its host's Docker Engine. A host has one of these at a time. */
 const processFaults = [
   "kill container",
   "kill postmaster",
@@ -8,15 +8,20 @@ const processFaults = [
   "pause etcd",
   "power loss",
   "drain",
+  "kill during clone",
+  "kill during rewind",
+  "patronictl restart",
+  "patronictl reinit",
+  "patronictl switchover",
+  "patronictl pause",
 ] as const;
 /** Between the hosts. Clients still reach all of them, and so both sides of a partition. */
 const networkFaults = ["isolate", "drop outgoing", "drop incoming", "cut one link"] as const;
+/** Each affects the whole cluster, and occurs at most once in a round. */
+const clusterFaults = ["switchover", "kill client host"] as const;
 
-export type FaultKind =
-  | (typeof processFaults)[number]
-  | (typeof networkFaults)[number]
-  | "switchover"
-  | "kill client host";
+const faultKinds = [...processFaults, ...networkFaults, ...clusterFaults];
+export type FaultKind = (typeof faultKinds)[number];
 
 export interface Fault {
   readonly kind: FaultKind;
@@ -48,6 +53,21 @@ export const maintenance: Round = {
   awaitsRejoin: true,
 };
 
+/** A clone and a rewind are interrupted. In a random round, another fault often keeps them from starting. */
+export const interruptions: readonly Round[] = [
+  { faults: [{ kind: "kill during clone", target: 1, start: 0, seconds: 1 }], awaitsRejoin: true },
+  { faults: [{ kind: "kill during rewind", target: 0, start: 3, seconds: 1 }], awaitsRejoin: true },
+];
+
+/** Only a standby is cloned or switched over to, and only a primary is rewound. A pause leaves the primary to other faults. */
+const targets: Partial<Record<FaultKind, readonly number[]>> = {
+  "kill during clone": [1, 2],
+  "kill during rewind": [0],
+  "patronictl reinit": [1, 2],
+  "patronictl switchover": [1, 2],
+  "patronictl pause": [1, 2],
+};
+
 /** Rounds of two to four overlapping faults, at least `count` in all. The same seed gives the same rounds. */
 export function scheduleOf(seed: number, count: number): Round[] {
   const numbers = fc.sample(fc.noBias(fc.nat(999_999)), { seed, numRuns: 50 * (count + 4) }).values();
@@ -56,7 +76,7 @@ export function scheduleOf(seed: number, count: number): Round[] {
   const upTo = (most: number) => Math.round(5 + random() * (most * 10 - 5)) / 10;
   /** What two faults of a round can't share. */
   const claim = ({ kind, target }: Fault) =>
-    kind === "switchover" || kind === "kill client host"
+    clusterFaults.some((each) => each === kind)
       ? kind
       : networkFaults.some((each) => each === kind)
         ? "network"
@@ -65,11 +85,11 @@ export function scheduleOf(seed: number, count: number): Round[] {
   for (let total = 0; total < count; total += rounds.at(-1)!.faults.length) {
     const faults: Fault[] = [];
     for (const size = oneOf([2, 3, 3, 4]); faults.length < size; ) {
-      const kind = oneOf([...processFaults, ...networkFaults, "switchover", "kill client host"] as const);
+      const kind = oneOf(faultKinds);
       // Around the 2 s after which standbys disconnect from their primary; beyond an election; now and then beyond the lease.
       const fault = {
         kind,
-        target: oneOf([0, 0, 1, 2]),
+        target: oneOf(targets[kind] ?? [0, 0, 1, 2]),
         start: upTo(5),
         seconds: upTo(oneOf([3, 3, 3, 10, 10, 10, 10, 30])),
       };

@@ -46,5 +46,5 @@ test("a seed repeats its schedule, also as the beginning of a longer one, and 20
   expect(scheduleOf(8, 20)).not.toEqual(short);
   const faults = long.flatMap((round) => round.faults);
   expect(faults.length).toBeGreaterThanOrEqual(200);
-  expect(new Set(faults.map(({ kind }) => kind)).size).toBe(12);
+  expect(new Set(faults.map(({ kind }) => kind)).size).toBe(18);
 });
