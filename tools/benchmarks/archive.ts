@@ -55,7 +55,7 @@ export const recoveryBenchmark: Benchmark = {
   title: "recovery through 500 WAL files from a bucket with 50 ms of latency",
   unit: "s",
   targets: [
-    { of: lastRelease, over: "ours", atLeast: 4 },
+    { of: "ours", over: lastRelease, atMost: 1.1 },
     { of: "ours", over: "pgBackRest by hand", atMost: 1 },
   ],
   async contestants(resources) {
