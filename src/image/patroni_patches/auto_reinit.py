@@ -1,4 +1,5 @@
-"""Clones a standby again when the primary no longer has the WAL that it needs. Patroni would wait for that WAL forever."""
+"""Repairs a standby that would wait for WAL forever: clones it again if the primary no longer has that WAL, and restarts it
+if the WAL is that of a failed promotion."""
 
 import logging
 import os
@@ -9,7 +10,7 @@ from control_file import control_timeline
 from local_server import children
 from programs import Failure
 from upstream_member import upstream_member
-from wal import SEGMENT, as_lsn, newest_timeline, position, segment
+from wal import SEGMENT, as_lsn, histories, newest_timeline, position, segment
 from wal_directory import WAL, local_history
 from wal_source import read_wal
 
@@ -32,12 +33,22 @@ def timeline_of(number: int, control: dict[str, str]) -> int:
     return local_history(control_timeline(control)).timeline_until((number + 1) * SEGMENT)
 
 
+def abandoned_timeline(replayed: int) -> int | None:
+    """A timeline whose promotion has failed just after it wrote the history file. A standby that has chosen it as its
+    recovery target accepts no other until it restarts, although it has replayed nothing of it."""
+    later = [local_history(each) for each in histories(os.listdir(WAL)) if each > replayed]
+    # The placeholders of `promotion` have no ancestors.
+    abandoned = [each.timeline for each in later if each.ancestors and each.timeline not in dict(later[-1].starts())]
+    return max(abandoned, default=None)
+
+
 class AutoReinit:
     max_cycles = 10  # HA cycles to wait, so that Patroni can first check whether a rewind is needed
 
     def __init__(self, patroni: Any) -> None:
         self.ha, self.server = patroni.ha, patroni.postgresql
         self.cycles, self.state = 0, ""
+        self.restarted_for: int | None = None
 
     def start_if_needed(self) -> str | None:
         self.cycles = self.cycles + 1 if self.is_stalled() and self.server.state == self.state else 0
@@ -49,7 +60,17 @@ class AutoReinit:
                     self.ha.reinitialize()
                     or "the primary no longer has the WAL that this standby needs: cloning it again"
                 )
+            return self.restart_if_needed()
         return None
+
+    def restart_if_needed(self) -> str | None:
+        replayed = self.server.get_replica_timeline() if self.server.state == "running" else None
+        abandoned = abandoned_timeline(replayed) if replayed else None
+        if abandoned in (None, self.restarted_for):
+            return None
+        self.restarted_for = abandoned
+        busy = self.ha._async_executor.try_run_async("restart", self.server.restart)
+        return busy or f"restarting this standby, which waits for timeline {abandoned} of a failed promotion"
 
     def is_stalled(self) -> bool:
         if not upstream_member(self.ha) or self.ha.is_paused():
