@@ -242,6 +242,7 @@ class SynchronousStandbys(PatchTest):
         self.assign(self.server.config, _server_parameters={}, _config={"custom_conf": "base.conf"})
         self.stub(synchronous_standbys, declared_nodes=None).side_effect = [declared]
         self.stub(self.server, reload=True)
+        self.stub(os, replace=None)
         writer = self.stub(self.server.config, config_writer=mock.MagicMock())
         self.server.sync_handler.set_synchronous_standby_names(names, count)
         found = dict(call.args for call in writer().__enter__().write_param.mock_calls)

@@ -20,7 +20,9 @@ class DivergenceCheck:
 
     def request_if_stalled(self) -> None:
         server, leader = self.ha.state_handler, upstream_member(self.ha)
-        is_stalled = leader and leader.name != server.name and server.replication_state() != "streaming"
+        # A replaced primary must reach its demotion, and a starting standby its new leader, without answering a query.
+        follows = leader and leader.name != server.name and server.role != "primary" and server.state != "starting"
+        is_stalled = follows and server.replication_state() != "streaming"
         # In maintenance mode, a requested check would make Patroni demote a node that the operator has promoted.
         if not is_stalled or self.ha.is_paused():
             self.due = None

@@ -22,10 +22,12 @@ class HangWatchdog:
 
     def __init__(self, patroni: Any) -> None:
         self.ha, self.server = patroni.ha, patroni.postgresql
-        self.probe_thread = threading.Thread()
+        self.probing = threading.Event()
         self.checks = 0
 
     def watch(self) -> None:
+        # One thread for all probes: starting another may fail or hang (see `thread_watchdog`).
+        threading.Thread(target=self.probe_on_request, daemon=True).start()
         while not self.hangs():
             time.sleep(self.interval)
         seconds = self.interval * self.max_checks
@@ -39,17 +41,22 @@ class HangWatchdog:
     def hangs(self) -> bool:
         if not self.can_be_replaced():
             self.checks = 0
-        elif self.probe_thread.is_alive():
+        elif self.probing.is_set():
             self.checks += 1
         else:
-            self.probe_thread, self.checks = threading.Thread(target=self.probe, daemon=True), 0
-            self.probe_thread.start()
+            self.checks = 0
+            self.probing.set()
         return self.checks >= self.max_checks
 
     def can_be_replaced(self) -> bool:
         if self.server.role != "primary" or self.server.state != "running" or self.ha.is_paused():
             return False
         return any(each.name != self.server.name and each.state == "running" for each in self.ha.cluster.members)
+
+    def probe_on_request(self) -> None:
+        while self.probing.wait():
+            self.probe()
+            self.probing.clear()
 
     def probe(self) -> None:
         """Writes to the disk and connects to the server. An error counts as a response: on a full or broken disk, PostgreSQL exits by

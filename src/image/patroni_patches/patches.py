@@ -9,6 +9,7 @@ from functools import partial
 from typing import Any
 
 import certificate
+from atomic_config import write_atomically
 from data_directory import rename_for_removal
 from disconnected_standbys import DisconnectedStandbys
 from etcd_client import await_etcd, nearest_first, retry_failed_renewal, set_tcp_nodelay, with_short_timeout
@@ -17,6 +18,7 @@ from hang_watchdog import HangWatchdog
 from local_server import SESSION_OPTIONS, UNTRACKED
 from member_slots import retain_declared_slots
 from metrics_endpoint import MetricsEndpoint
+from monitoring_query import HEARTBEAT, HeartbeatCursor
 from monotonic_clock import clock
 from patching import add_endpoint, expect, replace, wrap
 from patroni import __main__ as program
@@ -35,6 +37,7 @@ from role_endpoint import serve_role
 from shared_hooks import SharedHooks
 from site_link import SiteLink
 from synchronous_standbys import collapse_star, write_standby_names
+from thread_watchdog import ThreadWatchdog
 from waits import shorten_demotion, shorten_polling
 
 
@@ -50,7 +53,18 @@ class DropRepeats(logging.Filter):
 
 def with_session_options(connect: Callable[..., Any], *arguments: Any, options: str = "", **others: Any) -> Any:
     untracked = UNTRACKED if others.get("user") == "postgres" else ""
+    if others.get("application_name") == HEARTBEAT:
+        others["cursor_factory"] = HeartbeatCursor
     return connect(*arguments, options=f"{SESSION_OPTIONS} {untracked} {options}", **others)
+
+
+def write_configuration(write: Callable[..., None], self: Any, configuration: Any = None) -> None:
+    write_standby_names(partial(write_atomically, write), self, configuration)
+    # Until a server accepts connections, Patroni before 4.0.8 compares only the recovery settings that it has written. A standby that
+    # was started without a leader, and needs WAL to become consistent, would never be pointed to one.
+    if self._current_recovery_params:
+        value, needs_restart = {}, False
+        self._current_recovery_params.setdefault("primary_conninfo", [value, needs_restart])
 
 
 def accept_with_current_certificate(server: Any) -> tuple[Any, Any]:
@@ -94,7 +108,7 @@ def apply(start_server: Callable[..., None]) -> None:
     replace(RestApiServer, "get_request", accept_with_current_certificate)
     wrap(RestApiServer, "shutdown", close_api)
     wrap(RestApiHandler, "get_postgresql_status", report_replaying)
-    wrap(ConfigHandler, "write_postgresql_conf", write_standby_names)
+    wrap(ConfigHandler, "write_postgresql_conf", write_configuration)
     wrap(Postgresql, "synchronous_standby_names", collapse_star)
     wrap(Postgresql, "stop", drain_and_stop)
     replace(Postgresql, "remove_data_directory", rename_for_removal)
@@ -122,7 +136,8 @@ def patch_instance_and_run(run: Callable[[Any], None], patroni: Any) -> None:
     add_endpoint(RestApiHandler, "missing_slots", hooks.slot_sync.missing)
     # For a switchover, whose candidate catches up while the primary still accepts writes.
     add_endpoint(RestApiHandler, "unblock", hooks.conflicts.terminate_blockers, "POST")
-    for loop in (HangWatchdog(patroni).watch, hooks.conflicts.watch, hooks.role.watch, partial(serve_role, hooks.role)):
+    watchdogs = HangWatchdog(patroni).watch, ThreadWatchdog(patroni).watch
+    for loop in (*watchdogs, hooks.conflicts.watch, hooks.role.watch, partial(serve_role, hooks.role)):
         threading.Thread(target=loop, daemon=True).start()
     run(patroni)
 
@@ -142,6 +157,6 @@ def expect_internals(patroni: Any) -> None:
     server = patroni.postgresql
     expect(server, "replica_cached_timeline", "replication_state", "last_operation", "get_primary_timeline")
     expect(server.config, "_postgresql_conf_mtime", "_server_parameters", "primary_conninfo_params", "format_dsn")
-    expect(server.config, "rewind_credentials", "_postgresql")
+    expect(server.config, "rewind_credentials", "_postgresql", "config_writer", "_current_recovery_params")
     expect(server.slots_handler, "_query")
     expect(server, "scope", "pg_stat_replication", "_postmaster_proc", "wal_dir")

@@ -13,8 +13,8 @@ class HangWatchdog(unittest.TestCase):
         patroni = mock.Mock(postgresql=mock.Mock(role="primary", state="running"))
         patroni.ha.is_paused.return_value = paused
         patroni.ha.cluster.members = [mock.Mock(state=other)]
-        with mock.patch.object(hang_watchdog.threading, "Thread") as probe:
-            probe().is_alive.side_effect = [not each for each in answers]
+        with mock.patch.object(hang_watchdog.threading, "Event") as probing:
+            probing().is_set.side_effect = [not each for each in answers]
             watchdog = hang_watchdog.HangWatchdog(patroni)
             return any(watchdog.hangs() for _ in answers)
 
