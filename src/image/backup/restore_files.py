@@ -17,9 +17,10 @@ from progress import Meter
 from restored_server import Server, replay
 from wal import SEGMENT, position
 
-MAX_PREFETCHED = (
-    256  # WAL files. Replay pauses between two batches, while pgBackRest connects and lists the archive again.
-)
+# WAL files. Replay pauses between two batches, while pgBackRest connects and lists the archive again.
+MAX_PREFETCHED = 256
+PREFETCH_TIMEOUT = 10  # seconds
+ARCHIVE_TIMEOUT_ERROR = 82  # an exit code of pgBackRest
 
 
 def staging_folder(data: str) -> str:
@@ -88,21 +89,23 @@ def copy_files(stanza: str, copy: str, size: int, options: list[str], log: Log) 
 
 
 def restore_command(stanza: str, copy: str, spool: str, needed: int, cores: int) -> str:
-    """Fetches WAL ahead of replay, in parallel. Uses at most a quarter of the space that the files leave."""
+    """Fetches WAL ahead of replay, in parallel. Uses at most a quarter of the space that the files leave.
+
+    A file that is not prefetched in time is fetched directly. pgBackRest starts its background process only once for a
+    file. If the previous file's process takes the lock first, and is on another timeline, the file never arrives."""
     disk = shutil.disk_usage(copy)
     files = (disk.free - needed - disk_reserve(disk.total)) // 4 // SEGMENT
     options = {
-        "stanza": stanza,
-        "pg1-path": copy,
         "spool-path": spool,
         "lock-path": spool,
         "archive-get-queue-max": SEGMENT * max(2, min(files, MAX_PREFETCHED)),
         "process-max": reading_processes(cores),
-        # PostgreSQL would take a timeout for the end of the WAL.
-        "archive-timeout": 3600,
+        "archive-timeout": PREFETCH_TIMEOUT,
     }
-    arguments = [*local_options(), "--archive-async", *(f"--{name}={value}" for name, value in options.items())]
-    return f'pgbackrest {shlex.join(arguments)} archive-get %f "%p"'
+    get = shlex.join(["pgbackrest", *local_options(), f"--stanza={stanza}", f"--pg1-path={copy}", "archive-get"])
+    prefetch = shlex.join(f"--{name}={value}" for name, value in options.items())
+    exit_unless_timeout = f"code=$?; [ $code = {ARCHIVE_TIMEOUT_ERROR} ] || exit $code"
+    return f'{get} --archive-async {prefetch} %f "%p"; {exit_unless_timeout}; {get} --no-archive-async %f "%p"'
 
 
 def stop_prefetching(spool: str) -> None:
