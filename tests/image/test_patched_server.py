@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 from unittest import mock
 
+import auto_reinit
 import member_slots
 import primary_shutdown
 import promotion
@@ -26,6 +27,7 @@ from patroni.dcs import Status, TimelineHistory
 from patroni.ha import Ha, _MemberStatus
 from patroni.postgresql import Postgresql, config, postmaster, sync
 from programs import run
+from wal import History
 
 
 class Promotion(PatchTest):
@@ -205,6 +207,18 @@ class Standbys(PatchTest):
         reinitialize = self.stub(self.ha, reinitialize=None)
         self.follow(*[0] * 11)
         reinitialize.assert_called_once_with()
+
+    def test_one_that_was_rewound_beyond_the_primarys_history_cannot_become_consistent(self) -> None:
+        self.assign(auto_reinit, WAL=self.server.wal_dir)
+        self.stub(auto_reinit, local_history=History(4, ((1, 0x100), (2, 0x200))))
+        for timeline, lsn, expected in (
+            (2, "0/200", False),
+            (2, "0/208", True),
+            (3, "0/208", True),
+            (4, "0/300", False),
+        ):
+            control = {"Min recovery ending loc's timeline": str(timeline), "Minimum recovery ending location": lsn}
+            self.assertIs(auto_reinit.needs_abandoned_wal(control), expected, control)
 
     @fails_without("Postgresql.follow")
     def test_one_gets_the_primarys_tablespace_folders_before_it_starts(self) -> None:

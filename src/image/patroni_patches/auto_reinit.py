@@ -33,6 +33,14 @@ def timeline_of(number: int, control: dict[str, str]) -> int:
     return local_history(control_timeline(control)).timeline_until((number + 1) * SEGMENT)
 
 
+def needs_abandoned_wal(control: dict[str, str]) -> bool:
+    """Whether a server becomes consistent only at a point that is not in the primary's history, as after a rewind from a
+    primary that has since been replaced. Patroni before 4.0.10 checks no server that is still starting."""
+    own, primary = control_timeline(control), local_history(newest_timeline(os.listdir(WAL)))
+    consistent_at = position(control.get("Minimum recovery ending location", "0/0"))
+    return primary.timeline > own and consistent_at > dict(primary.ancestors).get(own, 0)
+
+
 def abandoned_timeline(replayed: int) -> int | None:
     """A timeline whose promotion has failed just after it wrote the history file. A standby that has chosen it as its
     recovery target accepts no other until it restarts, although it has replayed nothing of it."""
@@ -55,7 +63,8 @@ class AutoReinit:
         self.state = self.server.state
         if self.cycles > self.max_cycles:
             self.cycles = 0
-            if any(self.is_removed(*each) for each in self.waits_at()):
+            cannot_start = self.state == "starting" and needs_abandoned_wal(self.server.controldata())
+            if cannot_start or any(self.is_removed(*each) for each in self.waits_at()):
                 return (
                     self.ha.reinitialize()
                     or "the primary no longer has the WAL that this standby needs: cloning it again"
