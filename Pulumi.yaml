@@ -44,6 +44,9 @@ config:
   synchronous:
     description: Mode quorum only. Settings for synchronous replication.
     default: {}
+  fastFailover:
+    description: "Whether the standbys replace a frozen or partitioned primary before its lease expires, which takes 3 to 5 s. With `false`, they wait for the lease, as in unpatched Patroni, which takes about 25 s. That also applies to the loss of the primary's host. With either value, a primary that crashes or is stopped is replaced at once, and commits are equally durable. Fast failover needs synchronous standbys, as in mode quorum or of a publisher; mode async always waits for the lease. Default: `true`."
+    default: ""
   parameters:
     description: "PostgreSQL configuration parameters for all nodes, with the names, values and units of postgresql.conf. Default: PostgreSQL's defaults, except for a few that the cluster overrides."
     default: {}

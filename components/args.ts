@@ -71,6 +71,8 @@ export interface ClusterArgs {
     /** Whether writes wait (`required`) or continue (`preferred`) while no standby is available. With `preferred`, commits from that period are lost if the primary is lost. Allowed: required (writes wait while no standby is available) or preferred (writes continue). Default: `required`. */
     readonly dataDurability?: "required" | "preferred";
   };
+  /** Whether the standbys replace a frozen or partitioned primary before its lease expires, which takes 3 to 5 s. With `false`, they wait for the lease, as in unpatched Patroni, which takes about 25 s. That also applies to the loss of the primary's host. With either value, a primary that crashes or is stopped is replaced at once, and commits are equally durable. Fast failover needs synchronous standbys, as in mode quorum or of a publisher; mode async always waits for the lease. Allowed: true, false. Default: `true`. */
+  readonly fastFailover?: boolean;
   /** PostgreSQL configuration parameters for all nodes, with the names, values and units of postgresql.conf. Default: PostgreSQL's defaults, except for a few that the cluster overrides. */
   readonly parameters?: Readonly<Record<string, string | number | boolean>>;
   /** The resource limits of each node's container. */

@@ -41,7 +41,9 @@ export function gather(plan: ClusterPlan, connections: Connections, options: Gat
     servers,
     patroni: byName(plan.scopes, (_, scope) => readPatroni(plan, scope, arbiter)),
     arbiter,
-    fastFailover: byName(plan.nodes, (name) => readFastFailover(plan, name).catch(noAnswer)),
+    fastFailover: byName(plan.fastFailover === false ? [] : plan.nodes, (name) =>
+      readFastFailover(plan, name).catch(noAnswer),
+    ),
     diskSpace: byName(withData, (name, { keeps }) =>
       readDiskSpace(containerOf(plan, name), keeps!.path).catch(recordFailure),
     ),

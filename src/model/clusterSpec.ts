@@ -35,6 +35,8 @@ export interface ClusterSpec {
   readonly internalPorts?: number;
   /** Mode quorum only. */
   readonly synchronous?: SynchronousSpec;
+  /** Set only if fast failover is disabled. */
+  readonly fastFailover?: false;
   /** PostgreSQL parameters of every node: canonical names, values as PostgreSQL reads them. */
   readonly parameters: Parameters;
   /** Set if the cluster's and the nodes' `parameters` include derived ones. */

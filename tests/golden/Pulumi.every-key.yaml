@@ -6,6 +6,7 @@ config:
   postgres-cluster:publishAddress: "::"
   postgres-cluster:pooling: { port: 6200, size: 30, readOnlyPort: 6201, mode: transaction, sessionRoles: [order], resetSession: true }
   postgres-cluster:tuning: auto
+  postgres-cluster:fastFailover: false
   postgres-cluster:maxLag: 2min
   postgres-cluster:storage: { folder: /mnt/fast disk/pg/ }
   postgres-cluster:database: shop_2

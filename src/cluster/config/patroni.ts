@@ -32,7 +32,7 @@ export function renderPatroni(spec: ClusterSpec, arbiters: readonly Address[], l
     watchdog: { mode: "off" },
     // Fast failover, with synchronous replication only: standbys detach from a primary that has not responded for this
     // many seconds.
-    succession: { silence: 2 },
+    succession: { silence: 2, ...(spec.fastFailover === false && { enabled: false }) },
     ...(maxLag && { max_lag: maxLag }),
     // Nodes report their role only to the proxies of these hosts.
     ...(isMultiHost({ hosts }) && { host_addresses: allHosts(spec).map(({ address }) => address) }),

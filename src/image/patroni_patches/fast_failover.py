@@ -119,8 +119,13 @@ class FastFailover:
             return
         self.left = ""
         if self.heartbeat.is_silent() and self.ha.sync_mode_is_active() and not self.ha.is_paused():
-            if self.has_lost_stream(leader):
+            if self.is_enabled() and self.has_lost_stream(leader):
                 self.leave(name, term)
+
+    def is_enabled(self) -> bool:
+        """The stack key `fastFailover`, which a reload can change. It only keeps this standby from leaving. The probes
+        and the patches stay: this standby may have left before the reload, and another may not have reloaded yet."""
+        return self.patroni.config["succession"].get("enabled", True)
 
     def has_lost_stream(self, leader: Any) -> bool:
         """Whether this standby was following the primary, and no longer receives from it. WAL traffic shows that the primary is alive,

@@ -4,7 +4,16 @@ import { commandName } from "../../util/commandLine.ts";
 import { containerRestarts, dataDurabilities, modes } from "../clusterSpec.ts";
 import { defaultVersion, versions } from "../postgres/versions.ts";
 import type { Key, Keys } from "./key.ts";
-import { choice, databaseSchema, dnsNameSchema, hostFolder, port, size, wholeNumber } from "./schemas.ts";
+import {
+  booleanSchema,
+  choice,
+  databaseSchema,
+  dnsNameSchema,
+  hostFolder,
+  port,
+  size,
+  wholeNumber,
+} from "./schemas.ts";
 
 const addressSchema = v.pipe(
   v.string("is not text"),
@@ -242,6 +251,11 @@ export const clusterKeys = {
         default: "required",
       },
     },
+  },
+  fastFailover: {
+    text: "Whether the standbys replace a frozen or partitioned primary before its lease expires, which takes 3 to 5 s. With `false`, they wait for the lease, as in unpatched Patroni, which takes about 25 s. That also applies to the loss of the primary's host. With either value, a primary that crashes or is stopped is replaced at once, and commits are equally durable. Fast failover needs synchronous standbys, as in mode quorum or of a publisher; mode async always waits for the lease.",
+    schema: booleanSchema,
+    default: true,
   },
   parameters,
   resources: { text: "The resource limits of each node's container.", keys: resources },

@@ -131,11 +131,20 @@ export function clusterChanges(old: ClusterSpec, spec: ClusterSpec): readonly Ch
     ...imageChanges(old, spec),
     ...endpointChanges(old, spec),
     ...change("reload", synchronous, [], isLessDurable && `from now on: ${describeDurability(spec)}`),
+    ...fastFailoverChanges(old, spec),
     ...databaseNameChanges(old, spec),
     ...rotationChanges(old, spec),
     ...change("inPlace", difference("restart", old.restart, spec.restart)),
     ...change("inPlace", maxRate),
   ];
+}
+
+function fastFailoverChanges(old: ClusterSpec, { fastFailover }: ClusterSpec): readonly Change[] {
+  const wasSynchronous = old.mode === "quorum" || old.nodes.some(({ follows }) => follows);
+  const slower =
+    "if the primary is frozen or partitioned, or its host is lost, writes stop for about 25 s instead of 3 to 5 s";
+  const edit = difference("fastFailover", old.fastFailover ?? true, fastFailover ?? true);
+  return change("reload", edit, [], wasSynchronous && fastFailover === false && slower);
 }
 
 /**

@@ -1,6 +1,8 @@
 import * as pulumi from "@pulumi/pulumi";
 import type { ClusterSpec } from "../../model/clusterSpec.ts";
+import type { Keys } from "../../model/keys/key.ts";
 import { UserError } from "../../util/userError.ts";
+import { keys as stackKeys } from "./keys.ts";
 import { type RawStack, validateSpec } from "./validate.ts";
 
 /**
@@ -32,13 +34,15 @@ export function fromPulumi(
   const withoutPrefix = (key: string) => key.slice(prefix.length);
   return {
     stack,
-    config: Object.fromEntries(plain.map((key) => [withoutPrefix(key), parseValue(all[key]!)])),
+    config: Object.fromEntries(plain.map((key) => [withoutPrefix(key), parseValue(withoutPrefix(key), all[key]!)])),
     secure: secure.map(withoutPrefix),
   };
 }
 
-/** Mappings, lists and numbers arrive as JSON, everything else as plain text. */
-function parseValue(text: string): unknown {
+/** Mappings, lists, numbers and booleans arrive as JSON, everything else as plain text. */
+function parseValue(key: string, text: string): unknown {
+  // For other keys, such as `database`, these words are names.
+  if (/^(?:true|false)$/.test(text) && (stackKeys as Keys)[key]?.schema?.type === "boolean") return text === "true";
   if (!/^(?:[{[]|-?\d+$)/.test(text)) return text;
   try {
     return JSON.parse(text);

@@ -82,6 +82,7 @@ export function validateSpec(
     ...(isMultiHost({ hosts }) && { internalPorts: root.read("internalPorts") }),
     ...defined({ clientHosts, dnsName: root.read("dnsName") }),
     ...(mode === "quorum" && { synchronous: readSynchronous(root, nodesWithClusterVersion(nodes).length) }),
+    ...(!root.read("fastFailover") && { fastFailover: false }),
     parameters: readParameters(root, { mode, isNodeOverride: false, postgres: version }),
     restart: root.read("restart"),
     ...(version !== defaultVersion && { postgres: version }),

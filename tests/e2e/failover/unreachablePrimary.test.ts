@@ -4,6 +4,7 @@ import { promisify } from "node:util";
 import Docker from "dockerode";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { internalHostName } from "../../../src/model/paths.ts";
+import { createClient } from "../../../src/operations/drill/clients.ts";
 import { Witness } from "../../../src/operations/drill/witness.ts";
 import { withConnection } from "../../../src/postgres/connections.ts";
 import { startCluster, type TestCluster } from "../../support/cluster.ts";
@@ -68,7 +69,8 @@ const awaitSameRows = () =>
     { timeout: 120_000, onTimeout: () => new Error("the nodes differ") },
   );
 
-async function trial(fault: keyof typeof faults, seconds: number) {
+/** Without `seconds`, the fault lasts until another node has acknowledged a row. */
+async function trial(fault: keyof typeof faults, seconds?: number) {
   await awaitSameRows();
   const primary = await cluster.primary();
   const ended = new AbortController();
@@ -81,7 +83,7 @@ async function trial(fault: keyof typeof faults, seconds: number) {
   const beside = writeBeside(primary, number, ended.signal);
   await delay(1_000);
   await faults[fault].cause(primary);
-  await delay(seconds * 1_000);
+  await (seconds === undefined ? witness.awaitAcknowledgement(90_000) : delay(seconds * 1_000));
   await faults[fault].undo(primary);
   await witness.awaitAcknowledgement(60_000);
   ended.abort();
@@ -155,4 +157,33 @@ test("a node that could not take part in a fast failover is reported in advance,
   await run("bash", ["-c", fault!.remedy!]);
   await awaitSameRows();
   expect(await faults()).toEqual([]);
+});
+
+/** Applies the key, and expects that no server restarts and no session is closed. Returns the preview. */
+async function setFastFailover(fastFailover: boolean): Promise<string> {
+  const readStarts = () => Promise.all(nodes.map((node) => cluster.sql(node, "select pg_postmaster_start_time()")));
+  await awaitSameRows();
+  const starts = await readStarts();
+  await using session = new AsyncDisposableStack();
+  const client = session.adopt(createClient(await cluster.connectionString(), "test"), (each) => each.end());
+  await client.connect();
+  cluster.configure({ fastFailover });
+  const { stdout, stderr } = await cluster.try("preview");
+  await cluster.up();
+  await client.query("select");
+  expect(await readStarts()).toEqual(starts);
+  return stdout + stderr;
+}
+
+test("with fastFailover: false, a frozen primary is replaced only when its lease expires", async () => {
+  const freezePrimary = async () => {
+    const since = Math.floor(Date.now() / 1000);
+    const { oldPrimary, next } = await trial("frozen");
+    expect(next).not.toBe(oldPrimary);
+    return (await Promise.all(nodes.map((node) => cluster.container(node).logSince(since)))).join("\n");
+  };
+  expect(await setFastFailover(false)).toContain("about 25 s");
+  expect(await freezePrimary()).not.toMatch(/no response from the primary|is fenced/);
+  expect(await setFastFailover(true)).toContain("fastFailover = true (was false)");
+  expect(await freezePrimary()).toContain("is fenced");
 });

@@ -178,3 +178,24 @@ class Probing(unittest.TestCase):
             ):
                 heartbeat.probe("a", heartbeat.url)
             self.assertEqual((heartbeat.unanswered, thread.call_count), (unanswered, unanswered), output)
+
+
+class Disabled(unittest.TestCase):
+    def setUp(self) -> None:
+        self.patroni = mock.MagicMock(config={"succession": {"silence": 2, "enabled": False}})
+        self.patroni.ha.is_paused.return_value = False
+        with mock.patch.multiple(fast_failover, LeaderKeys=mock.DEFAULT, Upstream=mock.DEFAULT, Heartbeat=mock.DEFAULT):
+            self.node: Any = fast_failover.FastFailover(self.patroni)
+        self.node.has_lost_stream, self.node.leave, self.node.decide = mock.Mock(), mock.Mock(), mock.Mock()
+
+    def test_a_standby_leaves_a_silent_primary_only_after_a_reload_without_the_setting(self) -> None:
+        self.node.step()
+        self.node.leave.assert_not_called()
+        self.patroni.config = {"succession": {"silence": 2}}
+        self.node.step()
+        self.node.leave.assert_called_once()
+
+    def test_a_standby_that_has_left_still_fences_the_primary_or_returns_to_it(self) -> None:
+        self.node.upstream.may_follow.return_value = False
+        self.node.step()
+        self.node.decide.assert_called_once()

@@ -5,6 +5,8 @@ import { withReplacedContainers } from "../../../src/plan/changes/codeChanges.ts
 import { compareDeclarations } from "../../../src/plan/changes/compare.ts";
 import { headline, renderMarkdown } from "../../../src/plan/changes/review.ts";
 import { planCluster } from "../../../src/plan/planCluster.ts";
+import { specEnvironment, specFromEnvironment } from "../../../src/plan/recordedSpec.ts";
+import { fromPulumi } from "../../../src/plan/stackFile/fromPulumi.ts";
 import { validateSpec } from "../../../src/plan/stackFile/validate.ts";
 
 const nodes = [{ name: "pg-1" }, { name: "pg-2" }, { name: "pg-3" }];
@@ -123,4 +125,24 @@ test("an older declaration does not replace secrets that clients have", () => {
   expect(edit({ ca: 2, retiredCa: 1 }, {})).toMatchObject([{ cost: "refused", text: "rotation.ca = 1 (was 2)" }]);
   // Until a rotation is finished, the old CA still exists.
   expect(edit({ ca: 2, certificates: 2 }, {})).toMatchObject([{ cost: "reload" }]);
+});
+
+test("an edit of fastFailover is a reload, and disabling it states the longer downtime", () => {
+  const [on, off] = [declared({}), declared({ fastFailover: false })];
+  expect(declared({ fastFailover: true })).toEqual(on);
+  expect(compareDeclarations(on, off).list).toMatchObject([
+    { cost: "reload", text: "fastFailover = false (was true)", danger: expect.stringContaining("about 25 s") },
+  ]);
+  expect(compareDeclarations(off, on).list).toEqual([
+    { cost: "reload", nodes: [], text: "fastFailover = true (was false)" },
+  ]);
+  const inAsync = compareDeclarations(declared({ mode: "async" }), declared({ mode: "async", fastFailover: false }));
+  expect(inAsync.list.map(({ danger }) => danger)).toEqual([undefined]);
+});
+
+test("fastFailover passes through Pulumi's config and state, where its default is not recorded", () => {
+  const { config } = fromPulumi("test", "p", { "p:fastFailover": "false", "p:database": "false" }, undefined);
+  expect(config).toEqual({ fastFailover: false, database: "false" });
+  expect(specFromEnvironment(specEnvironment(declared({ fastFailover: false }).spec)).fastFailover).toBe(false);
+  expect(specFromEnvironment(specEnvironment(declared({}).spec))).not.toHaveProperty("fastFailover");
 });
