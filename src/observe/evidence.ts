@@ -112,9 +112,19 @@ export const reloadCommand = ({ plan }: Evidence, node: string): string =>
 export const restartRemedy = (plan: ClusterPlan, name: string): string =>
   `if this persists: \`${dockerCommand(plan, "restart -t 10", name)}\``;
 
-/** The nodes of a scope that accept writes. */
-export const writableNodes = (evidence: Pick<Evidence, "servers">, { nodes }: ScopePlan): string[] =>
-  nodes.filter((node) => serverOf(evidence, node)?.standby === false);
+type Roles = Pick<Evidence, "servers"> & Partial<Pick<Evidence, "patroni">>;
+
+/**
+ * The nodes of a scope that accept writes. In a split brain, the first is the holder of the leader key or, if that is not
+ * known, the node with the most standbys.
+ */
+export function writableNodes(evidence: Roles, { name, nodes }: ScopePlan): string[] {
+  const view = evidence.patroni?.[name];
+  const leader = view && "members" in view ? view.members.find(({ role }) => role === "leader")?.name : undefined;
+  const rank = (node: string) =>
+    node === leader ? Number.POSITIVE_INFINITY : serverOf(evidence, node)!.standbys.length;
+  return nodes.filter((node) => serverOf(evidence, node)?.standby === false).sort((a, b) => rank(b) - rank(a));
+}
 
 /** The node that accepts writes, and its server. */
 export interface Primary {
@@ -122,9 +132,20 @@ export interface Primary {
   readonly server: Server;
 }
 
-export function primaryOf(evidence: Pick<Evidence, "servers">, scope: ScopePlan): Primary | undefined {
+export function primaryOf(evidence: Roles, scope: ScopePlan): Primary | undefined {
   const [name] = writableNodes(evidence, scope);
   return name === undefined ? undefined : { name, server: serverOf(evidence, name)! };
+}
+
+/**
+ * The logical slots that an operator has added to Patroni's setting `slots`, and that all responding nodes have. Patroni
+ * copies them itself, so they survive a failover although PostgreSQL does not synchronize them.
+ */
+export function permanentLogicalSlots(evidence: Roles, { nodes }: ScopePlan): string[] {
+  const servers = nodes.flatMap((node) => serverOf(evidence, node) ?? []);
+  const isOn = (name: string) => (server: Server) =>
+    server.slots.some((slot) => slot.name === name && slot.copied !== null && slot.status !== "lost");
+  return Object.keys(servers[0]?.dynamicConfiguration?.slots ?? {}).filter((name) => servers.every(isOn(name)));
 }
 
 export const scopeOf = ({ scopes }: ClusterPlan, node: string): ScopePlan =>

@@ -61,7 +61,7 @@ export interface Server {
     readonly files: number;
     readonly backup?: string;
   } | null;
-  /** Data directories that were set aside before a rewind, because they have transactions that no other node had. */
+  /** Data directories that were set aside before a rewind or a clone, because they may have commits that the primary lacks. */
   readonly diverged: readonly Diverged[];
   /** Cumulative counters for the application's database. */
   readonly transactions: number;
@@ -71,10 +71,11 @@ export interface Server {
 
 interface Diverged {
   readonly directory: string;
+  /** 0 if the WAL could not be examined. */
   readonly transactions: number;
   readonly last: string;
-  /** Whether the next primary left that timeline because an operator forced a failover. */
-  readonly forced: boolean;
+  /** Whether the next primary was promoted without an election: by a manual failover, or `pg_ctl promote`. Null if unknown. */
+  readonly forced: boolean | null;
 }
 
 /** A standby, as its primary sees it. */
@@ -165,7 +166,7 @@ select json_build_object(
   'baseBackup', pg_read_file('${paths.dataVolume}/clone.json', true)::json,
   'diverged', ${jsonRows(`
     select directory, (report ->> 'transactions')::int as transactions, report ->> 'last' as last,
-        (report ->> 'forced')::bool is true or report ->> 'timeline' = any(string_to_array(coalesce(pg_read_file('forced_failovers', true), ''), chr(10))) as forced
+        (report ->> 'forced')::bool or report ->> 'timeline' = any(string_to_array(coalesce(pg_read_file('forced_failovers', true), ''), chr(10))) as forced
       from pg_ls_dir('${paths.dataVolume}') as found(directory),
         lateral (select pg_read_file(format('${paths.dataVolume}/%s/diverged.json', directory), true)::json) as file(report)
       where directory like 'diverged-%'`)},

@@ -57,6 +57,8 @@ export interface PatroniView {
   readonly members: readonly Member[];
   /** Maintenance mode (`patronictl pause`), in which automatic failover is off. */
   readonly pause?: boolean;
+  /** Requested with `patronictl switchover --scheduled`. `at` is in ISO 8601. */
+  readonly scheduled_switchover?: { readonly at: string; readonly from?: string; readonly to?: string };
 }
 
 export interface PatroniResponse {
@@ -111,7 +113,8 @@ export class Patroni {
     if (views.length < 2) return views[0];
     const timelineOf = ({ members }: PatroniView) => members.find(isRunningPrimary)?.timeline ?? 0;
     const members = views.toSorted((a, b) => timelineOf(b) - timelineOf(a)).flatMap((each) => each.members);
-    return { members, pause: views.some(({ pause }) => pause) };
+    const scheduled = views.find((each) => each.scheduled_switchover);
+    return { ...scheduled, members, pause: views.some(({ pause }) => pause) };
   }
 
   /**

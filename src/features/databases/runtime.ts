@@ -9,6 +9,7 @@ import {
   type Evidence,
   type NoAnswer,
   noAnswer,
+  permanentLogicalSlots,
   writableNodes,
 } from "../../observe/evidence.ts";
 import { type Rows, readRows } from "../../observe/rows.ts";
@@ -57,9 +58,11 @@ function examineDatabases(evidence: Evidence, scope: ScopePlan): Finding[] {
   const psql = psqlOnPrimary(evidence.plan, primary);
   if ("noAnswer" in observed)
     return [unknown("databases", observed.noAnswer, logsCommand(evidence.plan.stack, primary), primary)];
+  const permanent = permanentLogicalSlots(evidence, scope);
   return observed.flatMap((database) => {
     const { name, outdated, collations } = database;
-    const losses = scope.nodes.length > 1 ? listSwitchoverLosses(database, psql) : [];
+    const slots = database.slots.filter((slot) => !permanent.includes(slot));
+    const losses = scope.nodes.length > 1 ? listSwitchoverLosses({ ...database, slots }, psql) : [];
     const collationFindings = collations.map((collation) => {
       const what = `indexes of ${name} were built with a different version of the collation ${collation.name}, so queries may miss rows: ${collation.indexes.join(", ")}`;
       const reindex = collation.indexes.map((index) => `reindex index concurrently ${index}`);

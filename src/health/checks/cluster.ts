@@ -7,6 +7,7 @@ import {
   type Evidence,
   membersOf,
   type Primary,
+  permanentLogicalSlots,
   primaryOf,
   restartRemedy,
   serverOf,
@@ -14,13 +15,14 @@ import {
 import type { Server } from "../../observe/server.ts";
 import { keepSettings } from "../../plan/settings.ts";
 import { logsCommand, psqlCommand, superuserPsql, upRepairsText } from "../../util/commandLine.ts";
-import { examineLeader } from "./leader.ts";
+import { examineLeader, examineScheduledSwitchover } from "./leader.ts";
 
 /** Checks one Patroni cluster: the primary, replication, synchronous commit and settings. */
 export function examineCluster(evidence: Evidence, scope: ScopePlan): Finding[] {
   const primary = primaryOf(evidence, scope);
   return [
     ...examineLeader(evidence, scope),
+    ...examineScheduledSwitchover(evidence, scope),
     ...(primary ? [...examineStandbys(evidence, scope, primary), ...examineDurability(evidence, scope, primary)] : []),
     ...examineSettings(evidence, scope),
   ];
@@ -77,6 +79,17 @@ export function synchronousCommitState({ settings, standbys }: Server) {
 
 const skipsStandbys = (value: string) => !/^(on|remote_apply|true|yes|1)$/i.test(value);
 
+/** Describes an edit of Patroni's settings by which commits wait for fewer standbys than `declared`, however many are running. */
+function describeWeakenedSettings({ dynamicConfiguration }: Server, declared: number): string | undefined {
+  if (dynamicConfiguration === null) return undefined;
+  const { synchronous_mode: mode, synchronous_node_count: count = 1 } = dynamicConfiguration;
+  if (!/^(quorum|on|true|yes|1)$/i.test(String(mode)))
+    return "Patroni's synchronous_mode is off, so commits do not wait for standbys";
+  return Number(count) < declared
+    ? `Patroni's synchronous_node_count is ${count}, but the stack file declares ${declared}`
+    : undefined;
+}
+
 function examineDurability({ plan }: Evidence, scope: ScopePlan, { name: primary, server }: Primary): Finding[] {
   const { standbys: declared, strict } = declaredSettings(scope);
   const { required, connected, blocked } = synchronousCommitState(server);
@@ -92,9 +105,12 @@ function examineDurability({ plan }: Evidence, scope: ScopePlan, { name: primary
       ...scope.nodes.flatMap(streamingTo),
       "etcd",
     );
+  const weakened = required < declared && describeWeakenedSettings(server, declared);
   if (blocked) {
     const detail = `commits are blocked; synchronous standbys connected: ${connected} of ${required}`;
     findings.push(breaking(lacksStandbys(detail), "commits"));
+  } else if (weakened) {
+    findings.push(fail("durability", weakened, upRepairs(plan), primary));
   } else if (required < Math.min(declared, inService.length - 1)) {
     const lowered = required === 0 ? `0${strict ? "" : " (dataDurability: preferred)"}` : required;
     const detail = `Patroni has lowered the number of synchronous standbys from ${declared} to ${lowered} until more are available`;
@@ -131,7 +147,9 @@ function examineSettings(evidence: Evidence, scope: ScopePlan): Finding[] {
   const names = [...new Set(configs.flatMap((each) => differences(keepSettings(declared, each, evidence.plan), each)))];
   if (names.length === 0) return [pass("settings", "are as declared")];
   const detail = `Patroni's settings differ from the stack file: ${names.join(", ")}`;
-  return [fail("settings", detail, upRepairs(evidence.plan))];
+  const slots = permanentLogicalSlots(evidence, scope).join(", ");
+  const warning = slots && `. Patroni then no longer copies these logical slots to the standbys: ${slots}`;
+  return [fail("settings", detail, upRepairs(evidence.plan, warning))];
 }
 
 /** The paths that differ, such as `postgresql.parameters.work_mem`. Like Patroni, treats 100 and "100" as equal. */

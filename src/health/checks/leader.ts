@@ -12,6 +12,7 @@ import {
   type Finding,
   fail,
   needing,
+  note,
   pass,
   reaching,
   unknown,
@@ -64,11 +65,26 @@ function examinePatroni(evidence: Evidence, scope: ScopePlan): Finding[] {
   }
   if (!view.pause) return [];
   const running = scope.nodes.filter((node) => containers[node]?.state === "running");
-  const resume = `${dockerCommand(plan, "exec", primary ?? running[0] ?? scope.nodes[0]!)} patronictl resume`;
+  const resume = `${patronictl(evidence, scope)} resume`;
   const paused = fail("leader", "Patroni is in maintenance mode (paused), so automatic failover is disabled", resume);
   // In maintenance mode, Patroni neither starts a server nor promotes one.
   const notStarted = running.filter((node) => !serverOf(evidence, node)).map((node) => `network ${node}` as const);
   return [breaking(paused, ...notStarted, ...(primary ? [] : ["writes" as const]))];
+}
+
+/** The command that runs `patronictl`, preferably on the primary, and otherwise on a running node. */
+function patronictl(evidence: Evidence, scope: ScopePlan): string {
+  const running = scope.nodes.filter((node) => evidence.containers[node]?.state === "running");
+  const [node] = [...writableNodes(evidence, scope), ...running, ...scope.nodes];
+  return `${dockerCommand(evidence.plan, "exec", node!)} patronictl`;
+}
+
+export function examineScheduledSwitchover(evidence: Evidence, scope: ScopePlan): Finding[] {
+  const view = evidence.patroni[scope.name]!;
+  if ("noAnswer" in view || !view.scheduled_switchover) return [];
+  const { at, from, to = "any standby" } = view.scheduled_switchover;
+  const remedy = `nothing, if that is intended. To cancel it: ${patronictl(evidence, scope)} flush --force ${scope.name} switchover`;
+  return [note("leader", `a switchover to ${to} is scheduled for ${at}`, remedy, from)];
 }
 
 const electionNeeds = (plan: ClusterPlan, scope: ScopePlan): Dependency[] => [
@@ -88,7 +104,8 @@ function explainMissingPrimary(evidence: Evidence, scope: ScopePlan, leader: str
   const unresponsive = scope.nodes.filter(
     (node) => !serverOf(evidence, node) && (unreachable.includes(node) || isRunning(node)),
   );
-  const isElectionKnown = !("noAnswer" in patroni[scope.name]!);
+  const view = patroni[scope.name]!;
+  const isElectionKnown = !("noAnswer" in view);
   if (unresponsive.length > 0 && !isElectionKnown) {
     const detail = `cannot determine whether any node accepts writes: no response from ${unresponsive.join(" and ")}`;
     return needing(unknown("leader", detail, log), ...needs);
@@ -104,6 +121,10 @@ function explainMissingPrimary(evidence: Evidence, scope: ScopePlan, leader: str
       ? fail("leader", describePendingPromotion(server), waitForReplay, leader)
       : fail("leader", "holds the leader key, but PostgreSQL is not responding there", log, leader);
     return needing(finding, "writes", ...reaching(leader));
+  }
+  if (isElectionKnown && view.pause) {
+    const remedy = `Patroni holds no election in maintenance mode: ${patronictl(evidence, scope)} resume`;
+    return needing(fail("leader", "no node accepts writes", remedy), ...needs);
   }
   const stopped = scope.nodes.filter((node) => !isRunning(node));
   if (stopped.length === 0 || !isElectionKnown) return needing(fail("leader", "no node accepts writes", log), ...needs);

@@ -106,7 +106,7 @@ function examineChecksums({ plan }: Evidence, node: string, { settings, checksum
   return pass("checksums", "on, no page damaged", node);
 }
 
-/** Reports data that was set aside before a rewind, because it has transactions that no other node had. */
+/** Reports data that was set aside before a rewind or a clone, because it may have commits that the primary lacks. */
 function examineDiverged({ plan }: Evidence, node: string, { diverged }: Server): Finding[] {
   const scope = scopeOf(plan, node);
   return diverged.map(({ directory, transactions, last, forced }) => {
@@ -116,7 +116,11 @@ function examineDiverged({ plan }: Evidence, node: string, { diverged }: Server)
       .join(" ")}"`;
     const inspect = `pg_ctl start -D ${path} ${server}; psql -p 6432 ${plan.database}; pg_ctl stop -D ${path}`;
     const remedy = `to inspect the data: \`${dockerCommand(plan, "exec -it", node)} bash -c '${inspect}'\`; when it is no longer needed: ${dockerCommand(plan, "exec", node)} rm -r ${path}`;
-    const detail = `${transactions} transaction${transactions === 1 ? "" : "s"} up to ${last} reached no other node; the data was set aside in ${path}`;
+    const missing = transactions
+      ? `${transactions} transaction${transactions === 1 ? "" : "s"} up to ${last} did not reach the new primary`
+      : "its WAL could not be examined, and may have commits that did not reach the primary";
+    const cause = forced ? ", which was promoted without an election" : "";
+    const detail = `${missing}${cause}; the data was set aside in ${path}`;
     // With synchronous replication, an automatic failover never promotes a node that lacks an acknowledged commit.
     const isLost = declaredSettings(scope).standbys > 0 && !forced;
     return (isLost ? fail : note)("diverged", detail, remedy, node);

@@ -4,7 +4,14 @@ import { undrainCommand } from "../../features/drain/runtime.ts";
 import { psqlOnPrimary, type ScopePlan, slotOf } from "../../model/clusterPlan.ts";
 import { type Finding, fail, needing, note, pass, type Remedy, streamingTo, upRepairs } from "../../model/finding.ts";
 import { limits } from "../../observe/alerts.ts";
-import { declaredSettings, type Evidence, serverOf, writableNodes } from "../../observe/evidence.ts";
+import {
+  declaredSettings,
+  type Evidence,
+  permanentLogicalSlots,
+  primaryOf,
+  serverOf,
+  writableNodes,
+} from "../../observe/evidence.ts";
 import { subscriberSlotPrefix } from "../../replication/subscription.ts";
 import { commandLine, logsCommand, superuserPsql } from "../../util/commandLine.ts";
 import { formatBytes } from "../../util/units.ts";
@@ -110,13 +117,15 @@ function examineSlotSync(evidence: Evidence, scope: ScopePlan, declared: readonl
 
 /** Slots left behind on an old primary, or created on a standby. They keep vacuum from removing catalog rows on all nodes. */
 function examineStandbyOnlySlots(evidence: Evidence, scope: ScopePlan, reported: readonly string[]): Finding[] {
+  const skipped = [...reported, ...permanentLogicalSlots(evidence, scope)];
+  const onPrimary = primaryOf(evidence, scope)?.server.slots.map(({ name }) => name) ?? [];
   return scope.nodes.flatMap((node) => {
     const server = serverOf(evidence, node);
     const unused = server?.standby
-      ? server.slots.filter(({ name, copied, active }) => copied === false && !active && !reported.includes(name))
+      ? server.slots.filter(({ name, copied, active }) => copied === false && !active && !skipped.includes(name))
       : [];
     const what = (name: string) =>
-      `slot ${name} exists only on this standby and has no connected client; it keeps vacuum from removing dead rows on the primary`;
+      `slot ${name} ${onPrimary.includes(name) ? "is not synchronized with the primary's slot of that name" : "exists only on this standby"} and has no connected client; it keeps vacuum from removing dead rows on the primary`;
     return unused.map(({ name }) => ({
       ...pass("slot", what(name), node),
       remedy: `if the slot is from when ${node} was the primary, its CDC client can continue after a switchover: \`${commandLine("switchover")} --stack ${evidence.plan.stack} --to ${node}\`. If the slot is not needed: ${dropSlotCommand(evidence, name, node)}`,
