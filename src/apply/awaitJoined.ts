@@ -5,7 +5,7 @@ import { findPingError } from "../docker/clusterContainers.ts";
 import { Container } from "../docker/container.ts";
 import { engineAt } from "../docker/engine.ts";
 import { describeContainerFailure } from "../docker/logErrors.ts";
-import { isRunningPrimary, requestPatroni } from "../postgres/patroni.ts";
+import { isDamaged, isRunningPrimary, requestPatroni } from "../postgres/patroni.ts";
 import { RecoveryWatch } from "../postgres/recoveryWatch.ts";
 import { isDataLossAllowed } from "../pulumi/programVariables.ts";
 import { requireEnv } from "../util/environment.ts";
@@ -19,7 +19,7 @@ const joinTimeoutMs = 300_000;
 /**
  * The gate of a rolling update: after a node's container was replaced, waits until the node has rejoined the cluster, so that the
  * next one may go down. Does not wait if the node may need the remaining nodes to rejoin: when none of them is running, or when
- * it has no data and there is no primary to clone from.
+ * it has no usable data and there is no primary to clone from.
  */
 export async function awaitJoined(): Promise<void> {
   const container = new Container(requireEnv("CONTAINER"));
@@ -52,6 +52,7 @@ export async function awaitJoined(): Promise<void> {
       if (!isStable) say(`${node}: ${current}`);
       state = current;
       if (status?.role === "uninitialized" && status.cluster_unlocked) return "empty";
+      if (status && isDamaged(status)) return status.cluster_unlocked ? "damaged" : undefined;
       const joined =
         status?.state === "running" && (status.role === "primary" || status.replication_state === "streaming");
       return joined && isStable ? "joined" : undefined;

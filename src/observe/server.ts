@@ -14,6 +14,10 @@ export interface Server {
   readonly timeline: number | null;
   /** The flushed WAL position; on a standby, what it has received and flushed. */
   readonly flushed: number | null;
+  /** On a standby, also one that does not stream: the timeline of its newest WAL file, and what it has received or replayed. */
+  readonly walEnd: { readonly timeline: number; readonly position: number } | null;
+  /** On a primary that has earlier timelines: the position at which its history left each of them. */
+  readonly timelineEnds: Readonly<Record<number, number>> | null;
   /** On a standby: the age of the last replayed commit; 0 if all received WAL is replayed. */
   readonly replayLagSeconds: number | null;
   readonly replayPaused: boolean;
@@ -117,6 +121,11 @@ select json_build_object(
   'timeline', case when standby then (select received_tli from pg_stat_wal_receiver)
     else ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int end,
   'flushed', flushed - '0/0'::pg_lsn,
+  'walEnd', case when standby then json_build_object('position', greatest(flushed, replayed) - '0/0'::pg_lsn, 'timeline',
+    (select ('x' || left(max(file), 8))::bit(32)::int from pg_ls_dir('pg_wal') as file where file ~ '^[0-9A-F]{24}$')) end,
+  'timelineEnds', case when not standby then (select json_object_agg(line[1], line[2]::pg_lsn - '0/0'::pg_lsn)
+    from regexp_matches(pg_read_file(format('pg_wal/%s.history', left(pg_walfile_name(flushed), 8)), true),
+      '^([0-9]+)[[:blank:]]+([0-9A-F]+/[0-9A-F]+)', 'gn') as line) end,
   'replayLagSeconds', case when standby then
     case when flushed <= replayed then 0 else extract(epoch from now() - pg_last_xact_replay_timestamp()) end end,
   'replayPaused', standby and pg_is_wal_replay_paused(),

@@ -1,4 +1,10 @@
-import { checkMounts, describeOutdated, findOutdated, mayNotLead } from "../cluster/nodes/outdatedData.ts";
+import {
+  checkMounts,
+  describeOutdated,
+  findOutdated,
+  mayNotLead,
+  outdatedRemedy,
+} from "../cluster/nodes/outdatedData.ts";
 import { describePendingPromotion } from "../cluster/nodes/promotion.ts";
 import { failOverSite } from "../features/sites/failover.ts";
 import { readSiteReports } from "../features/sites/reports.ts";
@@ -6,7 +12,7 @@ import type { ClusterPlan } from "../model/clusterPlan.ts";
 import { hasTwoSites } from "../model/sites.ts";
 import { readServerState } from "../observe/server.ts";
 import { Connections } from "../postgres/connections.ts";
-import type { Patroni } from "../postgres/patroni.ts";
+import { isDamaged, type Patroni } from "../postgres/patroni.ts";
 import { commandLine } from "../util/commandLine.ts";
 import { formatBytes } from "../util/units.ts";
 import { UserError } from "../util/userError.ts";
@@ -36,7 +42,8 @@ export async function failover({ stack, to, allowDataLoss, otherSiteNotPromoted 
   const standbySite = hasTwoSites(plan)
     ? (await readSiteReports(plan)).flatMap((each) => (each.is_standby ? each.node : []))
     : [];
-  const positions = (await readWalPositions(patroni)).filter(({ name }) => !standbySite.includes(name));
+  const responding = (await readWalPositions(patroni)).filter(({ name }) => !standbySite.includes(name));
+  const positions = withoutDamaged(plan, responding, to);
   const newestTimeline = Math.max(...positions.map(({ timeline }) => timeline));
   const best = positions.find(({ name, timeline }) => (to === undefined ? timeline === newestTimeline : name === to));
   const upCommand = `${commandLine("up")} --stack ${stack}`;
@@ -62,6 +69,19 @@ If they are gone for good, promote ${best.name} and lose the rows that only they
   }
   process.stdout.write(`${best.name} is now the primary.\n`);
   return 0;
+}
+
+/** A damaged node may appear to have the most WAL. Throws a UserError if `to` is damaged, or no other node responds. */
+export function withoutDamaged(plan: ClusterPlan, nodes: readonly WalPosition[], to?: string): WalPosition[] {
+  const [damaged, usable] = [findOutdated(nodes.filter(isDamaged)), nodes.filter((node) => !isDamaged(node))];
+  if (damaged.length === 0) return usable;
+  const reason = describeOutdated(damaged);
+  if (usable.length === 0)
+    throw new UserError(`No node can be promoted: ${reason}.\nWhat to do: ${outdatedRemedy(plan, damaged)}`);
+  if (damaged.some(({ name }) => name === to))
+    throw new UserError(`${to} cannot be promoted: ${reason}.\nWithout --to, this command shows the other nodes.`);
+  process.stderr.write(`Warning: ${reason}.\n`);
+  return usable;
 }
 
 function warnOfOutdatedData(plan: ClusterPlan, nodes: readonly WalPosition[], standbySite: readonly string[]): void {

@@ -23,8 +23,12 @@ export interface Member {
   /** The replay lag in bytes; `unknown` while the member does not respond. */
   readonly lag?: number | "unknown";
   readonly pending_restart?: boolean;
-  /** During a bootstrap election, when etcd has no leader: the nodes that have yet to report what data they have. */
-  readonly tags?: { readonly waits_for?: string };
+  readonly tags?: {
+    /** During a bootstrap election, when etcd has no leader: the nodes that have yet to report what data they have. */
+    readonly waits_for?: string;
+    /** Why the node may not lead: see `OutdatedNode`. */
+    readonly outdated?: string;
+  };
   /** By parameter: the value that the server runs with, and the value that a restart would apply. */
   readonly pending_restart_reason?: Readonly<
     Record<string, { readonly old_value: string; readonly new_value: string }>
@@ -35,15 +39,21 @@ export interface Member {
 export const isRunningPrimary = ({ role, state }: Pick<Member, "role" | "state">) =>
   role === "leader" && state === "running";
 
+/** Whether a standby has WAL that the primary never wrote. It may appear to stream, but is about to be cloned again. */
+export const isDamaged = ({ tags }: Pick<Member, "tags">) => tags?.outdated === "damaged";
+
 /** Whether a member is the running primary or a streaming standby. */
-export const isServing = (member: Pick<Member, "role" | "state">) =>
-  isRunningPrimary(member) || member.state === "streaming";
+export const isServing = (member: Pick<Member, "role" | "state" | "tags">) =>
+  isRunningPrimary(member) || (member.state === "streaming" && !isDamaged(member));
 
 /** Describes each parameter that a restart would change: `max_connections 100 → 120`. */
 export const pendingChanges = ({ pending_restart_reason: reason = {} }: Pick<Member, "pending_restart_reason">) =>
   Object.entries(reason).map(([name, { old_value, new_value }]) => `${name} ${old_value} → ${new_value}`);
 
-/** The command that re-clones a standby. Patroni refuses it for the leader, and while there is no leader. */
+/**
+ * The command that re-clones a standby. Patroni refuses it for the leader, and while there is no leader. Remedies print it
+ * only through `recloneAdvice`.
+ */
 export function recloneCommand(plan: ClusterPlan, node: string): string {
   // patronictl does not accept the leader of a standby site.
   if (hasTwoSites(plan))
@@ -175,7 +185,7 @@ export class Patroni {
         const leader = members.find(isRunningPrimary)?.name;
         const streaming = leader === undefined ? [] : [leader, ...(await this.streamingStandbys(leader))];
         behind = (nodes ?? members.map(({ name }) => name))
-          .filter((node) => !streaming.includes(node))
+          .filter((node) => !streaming.includes(node) || members.some((each) => each.name === node && isDamaged(each)))
           .map((name) => {
             const { state = "unreachable" } = members.find((each) => each.name === name) ?? {};
             return { name, state: state === "streaming" ? "not yet streaming from the primary" : state };

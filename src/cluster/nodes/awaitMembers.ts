@@ -9,11 +9,11 @@ import { readServerState } from "../../observe/server.ts";
 import { Connections } from "../../postgres/connections.ts";
 import {
   endMaintenance,
+  isDamaged,
   isRunningPrimary,
   isServing,
   type Member,
   type Patroni,
-  recloneCommand,
 } from "../../postgres/patroni.ts";
 import { RecoveryWatch } from "../../postgres/recoveryWatch.ts";
 import { say } from "../../util/progress.ts";
@@ -23,6 +23,7 @@ import { UserError } from "../../util/userError.ts";
 import { describeDataVolume, readDataVolume } from "./dataVolumeState.ts";
 import { describeOutdated, findOutdated, mayNotLead, type OutdatedNode, outdatedRemedy } from "./outdatedData.ts";
 import { describePendingPromotion } from "./promotion.ts";
+import { readRecloneAdvice } from "./reclone.ts";
 import { switchOver } from "./switchover.ts";
 import { explainLoss } from "./volumes.ts";
 
@@ -63,6 +64,7 @@ export async function awaitMembers(plan: ClusterPlan, patroni: Patroni): Promise
             failWithoutFreeSlot(name, progress);
           report(name, progress);
         } else if (tags?.waits_for) report(name, `waiting for ${tags.waits_for}`);
+        else if (isDamaged(member)) report(name, "its WAL is damaged; waiting for it to be cloned again");
         else if (behind.includes(name) && state === "streaming") report(name, "catching up with the primary");
         else report(name, isRunningPrimary(member) ? "running as primary" : state);
       }
@@ -281,11 +283,11 @@ async function explainStall(
   const isStandby = (node: string) => node !== primary && members?.some(({ name }) => name === node);
   const clonable = server && disks.length === 0 ? volumes.clonable.filter(isStandby) : [];
   const advice = clonable.map(
-    (node) =>
-      `If the log above shows that ${node} cannot recover, replace its data with a copy from ${primary}: ${recloneCommand(plan, node)}`,
+    async (node) =>
+      `If the log above shows that ${node} cannot recover, ${await readRecloneAdvice(plan, patroni, node)}`,
   );
   const logs = [...arbiters, ...nodes].map(
     async ({ line, container }) => `${line}\n${await describeContainerFailure(container)}`,
   );
-  return new UserError([[summary, ...causes].join("\n"), ...(await Promise.all(logs)), ...advice].join("\n\n"));
+  return new UserError([[summary, ...causes].join("\n"), ...(await Promise.all([...logs, ...advice]))].join("\n\n"));
 }

@@ -4,7 +4,7 @@ import { breaking, type Finding, fail, needing, unknown, upRepairs } from "../..
 import { paths } from "../../model/paths.ts";
 import { groupBySite } from "../../model/sites.ts";
 import { type Evidence, membersOf, primaryOf, scopeOf, serverOf } from "../../observe/evidence.ts";
-import { isRunningPrimary } from "../../postgres/patroni.ts";
+import { isDamaged, isRunningPrimary } from "../../postgres/patroni.ts";
 import { commandLine, logsCommand } from "../../util/commandLine.ts";
 import type { RuntimeFeature } from "../runtimeFeature.ts";
 import { type DataVolumeState, describeDataVolume, readDataVolume } from "./dataVolumeState.ts";
@@ -32,6 +32,7 @@ export const dataChecks = {
       ...scope.nodes.flatMap((node) => examineVolume(evidence, scope, node)),
       ...examineEmptyScope(evidence, scope),
       ...examineOutdated(evidence, scope),
+      ...examineDamaged(evidence, scope),
       ...examineLatePromotions(evidence, scope),
     ]),
 } satisfies RuntimeFeature;
@@ -84,7 +85,21 @@ function examineOutdated(evidence: Evidence, scope: ScopePlan): Finding[] {
   const isWholeSite = groupBySite(plan, scope.nodes).some((site) => site.every((node) => names.includes(node)));
   const hasNoNewerNode = isWholeSite && scope.nodes.every((node) => containers[node]?.state === "running");
   if (!hasNoNewerNode && !outdated.some(({ kind }) => kind === "position")) return [];
-  return asRootCause(evidence, scope, names, fail("data", describeOutdated(outdated), outdatedRemedy(plan, outdated)));
+  const old = outdated.filter(({ kind }) => kind !== "damaged");
+  if (old.length === 0) return [];
+  return asRootCause(evidence, scope, names, fail("data", describeOutdated(old), outdatedRemedy(plan, old)));
+}
+
+/** A damaged standby does not explain a missing primary: the remedy for that is on the other nodes. */
+function examineDamaged(evidence: Evidence, scope: ScopePlan): Finding[] {
+  const { plan, containers } = evidence;
+  const running = membersOf(evidence, scope.name).filter(({ name }) => containers[name]?.state === "running");
+  return findOutdated(running.filter(isDamaged)).map((node) => {
+    const finding = (remedy: string) => fail("data", describeOutdated([node]), remedy, node.name);
+    if (!hasPrimary(evidence, scope)) return finding(outdatedRemedy(plan, [node]));
+    const wait = `wait: the node is cloned again by itself. Its log shows the progress: ${logsCommand(plan.stack, node.name)}`;
+    return breaking(finding(wait), `container ${node.name}`);
+  });
 }
 
 function examineLatePromotions(evidence: Evidence, scope: ScopePlan): Finding[] {

@@ -1,8 +1,9 @@
 import { type Container, ignoreUnreachableHost } from "../../docker/container.ts";
 import { describeContainerFailure } from "../../docker/logErrors.ts";
 import type { ClusterPlan } from "../../model/clusterPlan.ts";
-import { Patroni, recloneCommand } from "../../postgres/patroni.ts";
+import { Patroni } from "../../postgres/patroni.ts";
 import { UserError } from "../../util/userError.ts";
+import { readRecloneAdvice } from "./reclone.ts";
 
 /** How long to wait without progress: an interrupted `up` may have started a node only just now. */
 const stallMs = 60_000;
@@ -31,7 +32,7 @@ async function explainStall(plan: ClusterPlan, patroni: Patroni, behind: readonl
   const perNode = behind.map(async ({ name, state }) => [
     `${name} has the new image, but is not streaming from the primary: ${state}.`,
     await describeContainerFailure(patroni.container(name)),
-    `If its data is corrupt, re-clone it: ${recloneCommand(plan, name)}`,
+    `If its data is corrupt, ${await readRecloneAdvice(plan, patroni, name)}`,
   ]);
   const advice =
     "The rolling update is paused until every updated node is streaming. To roll back, undo the edit that changed the image, such as `updated`, and run `up`.";

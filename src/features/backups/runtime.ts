@@ -1,4 +1,5 @@
 import { archiveSlot } from "../../cluster/config/settings.ts";
+import { recloneAdvice } from "../../cluster/nodes/reclone.ts";
 import type { PrimaryContext, Repair, RuntimeFeature } from "../../cluster/runtimeFeature.ts";
 import { readUpgradeState } from "../../cluster/upgradeState.ts";
 import { containerOf } from "../../docker/clusterContainers.ts";
@@ -15,7 +16,6 @@ import {
   primaryOf,
   type Reading,
 } from "../../observe/evidence.ts";
-import { recloneCommand } from "../../postgres/patroni.ts";
 import { commandLine, logsCommand } from "../../util/commandLine.ts";
 import { formatAgo, formatBytes, formatMinute, pluralize, walSegmentBytes } from "../../util/units.ts";
 import {
@@ -120,7 +120,7 @@ export function examineBackups(evidence: Evidence): Finding[] {
     const label = plan.scopes.length > 1 ? scope.name : undefined;
     return [
       state && examineLatest(state, evidence, scope, service, label),
-      ...examineDamagedPages(state?.backups.at(-1), plan, scope, primary?.name),
+      ...examineDamagedPages(state?.backups.at(-1), evidence, scope),
       primary && (examineArchiveBacklog(primary, plan) ?? (state && examineWalArchive(state, primary, plan.stack))),
     ].filter((each) => each !== undefined);
   });
@@ -183,13 +183,9 @@ function examineLatest(
 }
 
 /** Reports a node on which a backup found damaged pages. A server only notices the pages that queries read; a backup reads all. */
-function examineDamagedPages(
-  newest: Backup | undefined,
-  plan: ClusterPlan,
-  scope: ScopePlan,
-  primary?: string,
-): Finding[] {
+function examineDamagedPages(newest: Backup | undefined, evidence: Evidence, scope: ScopePlan): Finding[] {
   if (!newest?.avoided) return [];
+  const { plan } = evidence;
   const [, address, file] = /^(.*):(.*)$/.exec(newest.avoided)!;
   const addressesOf = (node: string) => [
     internalHostName(node),
@@ -198,8 +194,8 @@ function examineDamagedPages(
   return scope.nodes
     .filter((node) => addressesOf(node).includes(address))
     .map((node) => {
-      const switchover = node === primary ? `${commandLine("switchover")} --stack ${plan.stack} && ` : "";
-      const remedy = `check the node's disk, then re-clone the node: ${switchover}${recloneCommand(plan, node)} && ${commandLine("backup")} --stack ${plan.stack}`;
+      const backup = `${commandLine("backup")} --stack ${plan.stack}`;
+      const remedy = `check the node's disk; ${recloneAdvice(evidence, node, backup)}`;
       return fail(
         "checksums",
         `the last backup found damaged pages in ${file}, and was taken from another node`,

@@ -104,7 +104,7 @@ function examineStandbySite(evidence: Evidence, primary: SiteReport): Finding {
   const reports = evidence.sites!.reports.filter((each) => each.site === site);
   if (primary.system && reports.some(({ system }) => system && system !== primary.system)) {
     const detail = `site ${site} has another database than site ${primary.site}`;
-    const remedy = "remove that site with one `up`, delete its volumes, and add it again";
+    const remedy = `find out which of the two databases you need. Only if that of site ${site} can be discarded: remove that site with one \`up\`, delete its volumes, and add it again`;
     return breaking(fail("site", detail, remedy), ...networks(nodes));
   }
   const streams = serverOf(evidence, primary.node)?.standbys.filter(({ state }) => state === "streaming");

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
+import { describeExtraWal, saveDataCommand } from "../../cluster/nodes/reclone.ts";
 import { containerPlanOf, containersWithRole, psqlOnPrimary, type ScopePlan, slotOf } from "../../model/clusterPlan.ts";
 import { breaking, type Finding, fail, needing, pass, reaching, streamingTo, upRepairs } from "../../model/finding.ts";
 import { onSameSite } from "../../model/sites.ts";
@@ -14,6 +15,7 @@ import {
 } from "../../observe/evidence.ts";
 import type { Server } from "../../observe/server.ts";
 import { keepSettings } from "../../plan/settings.ts";
+import { isDamaged } from "../../postgres/patroni.ts";
 import { logsCommand, psqlCommand, superuserPsql, upRepairsText } from "../../util/commandLine.ts";
 import { examineLeader, examineScheduledSwitchover } from "./leader.ts";
 
@@ -44,6 +46,15 @@ function examineStandbys(evidence: Evidence, scope: ScopePlan, { name: primary, 
       needing(fail("replication", detail, remedy, node), ...reaching(primary), ...arbitersOf(node)),
     ];
     const row = server.standbys.find(({ name }) => name === node);
+    const member = members.find(({ name }) => name === node);
+    if (member && isDamaged(member)) return []; // the check `data` reports it
+    // A diverged standby stays connected, and keeps asking for its old timeline.
+    const isFollowing = row !== undefined && standby.walEnd?.timeline === server.timeline;
+    const extra = !isFollowing && describeExtraWal(standby, { name: primary, server });
+    if (extra) {
+      const detail = `does not stream from ${primary}, and ${extra}`;
+      return [fail("replication", detail, extraWalRemedy(evidence, node), node)];
+    }
     if (row === undefined) {
       const log = logsCommand(plan.stack, node);
       return fault(`does not stream from ${primary}`, `${restartRemedy(plan, node)}. The log has the reason: ${log}`);
@@ -59,7 +70,7 @@ function examineStandbys(evidence: Evidence, scope: ScopePlan, { name: primary, 
       return fault("replay is paused", resume);
     }
     // Patroni drops a member that has not responded for 20 s.
-    if (members.length > 0 && !members.some(({ name }) => name === node)) {
+    if (members.length > 0 && !member) {
       return fault(
         "is streaming, but its Patroni is not responding, so it cannot be promoted",
         restartRemedy(plan, node),
@@ -68,6 +79,9 @@ function examineStandbys(evidence: Evidence, scope: ScopePlan, { name: primary, 
     return [pass("replication", `streams from ${primary}, ${row.tls}, timeline ${server.timeline}`, node)];
   });
 }
+
+const extraWalRemedy = ({ plan }: Evidence, node: string): string =>
+  `that WAL may have acknowledged commits, so do not re-clone the node or delete its volume. After a failover, Patroni rewinds it within seconds. If this persists, save its data: ${saveDataCommand(plan, node)}`;
 
 /** How many synchronous standbys a commit needs, how many are connected, and whether commits are blocked as a result. */
 export function synchronousCommitState({ settings, standbys }: Server) {

@@ -1,3 +1,4 @@
+import { recloneAdvice } from "../../cluster/nodes/reclone.ts";
 import { containerPlanOf, dockerCommand } from "../../model/clusterPlan.ts";
 import {
   breaking,
@@ -11,7 +12,6 @@ import {
 } from "../../model/finding.ts";
 import { isArbiterHealthy } from "../../observe/arbiter.ts";
 import { type Evidence, primaryOf, restartRemedy, scopeOf } from "../../observe/evidence.ts";
-import { recloneCommand } from "../../postgres/patroni.ts";
 import { logsCommand, upRepairsText } from "../../util/commandLine.ts";
 
 /**
@@ -92,7 +92,7 @@ function findServerFault(evidence: Evidence, name: string): Finding | undefined 
   }
   // A new clone replaces the node's data, so that advice needs both an error and a primary to copy from.
   const reclone = primaryOf(evidence, scopeOf(plan, name))
-    ? `. If the node's data is corrupt, re-clone it: ${recloneCommand(plan, name)}`
+    ? `. If the node's data is corrupt, ${recloneAdvice(evidence, name)}`
     : "";
   const remedy =
     logErrors.length > 0 ? seeLog + reclone : `wait if the node is starting, recovering or being cloned; ${seeLog}`;

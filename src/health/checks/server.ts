@@ -1,6 +1,7 @@
 import pg from "pg";
 import { upgradeRole } from "../../cluster/config/patroni.ts";
 import { bufferMemoryRemedy, checkBufferMemory, checkShmMemory, shmMemoryRemedy } from "../../cluster/nodes/memory.ts";
+import { recloneAdvice } from "../../cluster/nodes/reclone.ts";
 import { dockerCommand, psqlOnPrimary } from "../../model/clusterPlan.ts";
 import { breaking, type Finding, fail, note, pass, type Remedy, upRepairs } from "../../model/finding.ts";
 import { paths } from "../../model/paths.ts";
@@ -13,7 +14,7 @@ import {
   scopeOf,
 } from "../../observe/evidence.ts";
 import type { Server } from "../../observe/server.ts";
-import { type Member, pendingChanges, recloneCommand } from "../../postgres/patroni.ts";
+import { type Member, pendingChanges } from "../../postgres/patroni.ts";
 import { psqlCommand, superuserPsql } from "../../util/commandLine.ts";
 import { formatAgo, formatBytes } from "../../util/units.ts";
 
@@ -94,13 +95,13 @@ function examineAccess(evidence: Evidence, node: string, server: Server): Findin
 }
 
 /** Checks that data checksums are enabled, and that no page has failed verification. */
-function examineChecksums({ plan }: Evidence, node: string, { settings, checksumFailures }: Server): Finding {
+function examineChecksums(evidence: Evidence, node: string, { settings, checksumFailures }: Server): Finding {
   if (settings.data_checksums !== "on") {
     const remedy = "stop the cluster, and enable them with pg_checksums on every node";
     return fail("checksums", "data checksums are off", remedy, node);
   }
   if (checksumFailures > 0) {
-    const remedy = `check the node's disk, and switch over if it is the primary. Then re-clone it, which also resets this counter: ${recloneCommand(plan, node)}`;
+    const remedy = `a new clone replaces the pages, and resets this counter. Check the node's disk; ${recloneAdvice(evidence, node)}`;
     return fail("checksums", `data corruption; page checksum failures: ${checksumFailures}`, remedy, node);
   }
   return pass("checksums", "on, no page damaged", node);

@@ -50,3 +50,13 @@ test("a volume that cannot be examined does not count as empty", () => {
 test("a primary with old data is not healthy", () => {
   expect(examine({ outdated: "promoted", isPrimary: true })).toMatchObject([{ node: "pg-1", result: "bad" }]);
 });
+
+test("a damaged standby is reported once, and no disk is blamed", () => {
+  const damaged = { node: "pg-1", result: "bad", detail: expect.stringContaining("the WAL of pg-1 is damaged") };
+  expect(examine({ outdated: "damaged" }, { isPrimary: true })).toMatchObject([
+    { ...damaged, remedy: expect.stringMatching(/^wait: /) },
+  ]);
+  const withoutPrimary = { ...damaged, remedy: expect.not.stringMatching(/mounted|failover/) };
+  expect(examine({ outdated: "damaged" }, { container: "exited" })).toMatchObject([withoutPrimary]);
+  expect(examine({ outdated: "damaged" })).toMatchObject([withoutPrimary]);
+});

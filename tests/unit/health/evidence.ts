@@ -41,6 +41,8 @@ export function evidenceOf(plan: ClusterPlan, changes: Readonly<Record<string, P
       standby: !primary,
       timeline: 1,
       flushed: 0,
+      walEnd: primary ? null : { timeline: 1, position: 0 },
+      timelineEnds: null,
       replayLagSeconds: 0,
       replayPaused: false,
       replay: null,

@@ -42,7 +42,7 @@ test("a node on which a backup found damaged pages is reported", () => {
   expect(found.find(({ check }) => check === "checksums")).toMatchObject({
     ok: false,
     node: "pg-1",
-    remedy: expect.stringContaining("patronictl reinit --force --wait shop pg-1 && npm run backup"),
+    remedy: expect.stringContaining("do not re-clone pg-1 yet: no primary responds"),
   });
 });
 
