@@ -58,6 +58,7 @@ export const features: Readonly<Record<string, readonly string[]>> = {
   ],
   nemesis: [...elections, ...connections],
   nodes: src("cluster/nodes/**", "image/node/**"),
+  patroni: src("image/{patroni_patches,postgres,common}/**", "image/node/node.py", "image/Dockerfile"),
   pulumi: [
     ...deployment,
     "tools/offline-pulumi/**",
