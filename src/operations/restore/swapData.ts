@@ -1,10 +1,18 @@
+import { etcdctl } from "../../cluster/etcdMembers.ts";
 import { provideDataVolume } from "../../cluster/nodes/dataFolder.ts";
 import { pickNewestNodes, surveyVolumes } from "../../cluster/nodes/volumes.ts";
 import { containerOf, engineOf } from "../../docker/clusterContainers.ts";
-import type { Container } from "../../docker/container.ts";
+import { type Container, ignoreNotRunning } from "../../docker/container.ts";
 import { JobContainer } from "../../docker/job.ts";
-import { type ClusterPlan, type ContainerPlan, dockerCommand, type NodePlan } from "../../model/clusterPlan.ts";
+import {
+  type ClusterPlan,
+  type ContainerPlan,
+  containersWithRole,
+  dockerCommand,
+  type NodePlan,
+} from "../../model/clusterPlan.ts";
 import { paths } from "../../model/paths.ts";
+import { siteOf } from "../../model/sites.ts";
 import { Patroni } from "../../postgres/patroni.ts";
 import { say } from "../../util/progress.ts";
 
@@ -49,7 +57,7 @@ async function onEachHost<T>(
   plan: ClusterPlan,
   purpose: string,
   image: string,
-  work: (job: JobContainer, nodes: readonly NodePlan[]) => Promise<T>,
+  work: (job: JobContainer, nodes: readonly NodePlan[], host: string | undefined) => Promise<T>,
 ): Promise<readonly T[]> {
   const results = plan.hosts.map(async (host) => {
     const engine = engineOf(plan, host.name);
@@ -67,7 +75,7 @@ async function onEachHost<T>(
     if (mounts.length === 0) return [];
     const jobOptions = { stack: plan.stack, purpose, image, volumes: Object.fromEntries(mounts) };
     await using job = await JobContainer.start(jobOptions, engine);
-    return [await work(job, nodes)];
+    return [await work(job, nodes, host.name)];
   });
   return (await Promise.all(results)).flat();
 }
@@ -85,12 +93,14 @@ export async function swapData(plan: ClusterPlan, image: string, seedNodes: read
     Promise.all(containers.map(({ name }) => stop(containerOf(plan, name))));
   await stopAll(plan.nodes.filter((node) => !isSeed(node)));
   await stopAll(plan.nodes.filter(isSeed));
+  const emptied = await deleteEtcdKeys(plan);
   await stopAll(plan.containers.filter(({ role }) => role === "arbiter" || role === "backup"));
   const asideName = `before-${new Date().toISOString().slice(0, 19).replaceAll(":", "-")}`;
   // On all hosts before any swap, so that the restored data never starts beside old data after an interruption.
-  await onEachHost(plan, "clear", image, async (job, nodes) => {
-    // etcd must not remember anything about the old data.
-    await job.run(["sh", "-ec", `rm -rf ${paths.etcd}/*; sync --file-system ${paths.etcd}`]);
+  await onEachHost(plan, "clear", image, async (job, nodes, host) => {
+    // The arbiter must not remember anything about the old data.
+    const files = emptied.some((arbiter) => arbiter.host === host) ? "!(data|address)" : "*";
+    await job.run(["bash", "-O", "extglob", "-ec", `rm -rf ${paths.etcd}/${files}; sync --file-system ${paths.etcd}`]);
     // The other nodes re-clone the restored one. On a new machine they have no volume yet.
     for (const { name } of nodes.filter((node) => !isSeed(node))) await job.run([...swapProgram, "remove", name]);
   });
@@ -105,6 +115,24 @@ export async function swapData(plan: ClusterPlan, image: string, seedNodes: read
     say(`${node}: the previous data is kept in ${paths.dataVolume}/${asideName}. To delete it:`);
     say(`  ${dockerCommand(plan, "exec", node)} rm -r ${paths.dataVolume}/${asideName}`);
   }
+}
+
+/**
+ * Deletes all keys of each etcd that has several members, all of them healthy, and returns those members. Deleting their files instead
+ * is not atomic: after an interruption, the emptied members would form a new cluster, which the others could never join.
+ */
+async function deleteEtcdKeys(plan: ClusterPlan): Promise<ContainerPlan[]> {
+  const deleteThrough = async ({ name }: ContainerPlan) => {
+    const result = await containerOf(plan, name)
+      .exec([...etcdctl, "del", "--from-key", ""])
+      .catch(ignoreNotRunning);
+    return result?.exitCode === 0;
+  };
+  const emptied: ContainerPlan[] = [];
+  for (const members of Map.groupBy(containersWithRole(plan, "arbiter"), (each) => siteOf(plan, each)).values()) {
+    if (members.length > 1 && (await Promise.all(members.map(deleteThrough))).every(Boolean)) emptied.push(...members);
+  }
+  return emptied;
 }
 
 async function stop(container: Container): Promise<void> {

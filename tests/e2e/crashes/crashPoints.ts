@@ -37,7 +37,7 @@ export const crashPoints: readonly CrashPoint[] = [
 
   ["restore", "some files are restored", [/\/restored\.restoring\/.*\/base\/5\/1259$/]],
   ["restore", "the WAL is being replayed", [/\/restored\.restoring\/.*\/backup_label\.old$/]],
-  ["restore", "etcd is half emptied", [/\/etcd\/.*member$/, /\/member\/(wal|snap)$/, /\/member\/(wal|snap)$/]],
+  ["restore", "only the other hosts are cleared", [/\/restored\.restoring\//, /\/var\/lib\/etcd$/]],
   ["restore", "the data is swapped", [swapped]],
   ["restore", "the restored node is being promoted", [swapped, promotionRequested]],
 

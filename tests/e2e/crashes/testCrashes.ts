@@ -68,7 +68,6 @@ async function prepare(operation: Operation, primary: number, victim: number): P
   }
   if (operation === "restore") {
     const target = `after_${acknowledged.length}`;
-    await cluster.run("backup");
     await sql(primary, `select pg_create_restore_point('${target}')`);
     await commit(primary);
     return () => cluster.try("restore", "--in-place", "--yes", "--to", target);
