@@ -78,7 +78,7 @@ interface Diverged {
   /** 0 if the WAL could not be examined. */
   readonly transactions: number;
   readonly last: string;
-  /** Whether the next primary was promoted without an election: by a manual failover, or `pg_ctl promote`. Null if unknown. */
+  /** Whether an operator has accepted the loss by forcing a failover. Null if unknown. */
   readonly forced: boolean | null;
 }
 

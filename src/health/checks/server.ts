@@ -120,7 +120,7 @@ function examineDiverged({ plan }: Evidence, node: string, { diverged }: Server)
     const missing = transactions
       ? `${transactions} transaction${transactions === 1 ? "" : "s"} up to ${last} did not reach the new primary`
       : "its WAL could not be examined, and may have commits that did not reach the primary";
-    const cause = forced ? ", which was promoted without an election" : "";
+    const cause = forced ? ", which was promoted by a forced failover" : "";
     const detail = `${missing}${cause}; the data was set aside in ${path}`;
     // With synchronous replication, an automatic failover never promotes a node that lacks an acknowledged commit.
     const isLost = declaredSettings(scope).standbys > 0 && !forced;

@@ -77,7 +77,7 @@ test("a permanent logical slot counts as safe only if every node has it", () => 
 });
 
 test.for([
-  [5, true, true, "5 transactions up to noon did not reach the new primary, which was promoted without an election;"],
+  [5, true, true, "5 transactions up to noon did not reach the new primary, which was promoted by a forced failover;"],
   [1, null, false, "1 transaction up to noon did not reach the new primary;"],
   [0, null, false, "its WAL could not be examined"],
 ] as const)("data was set aside with %d transactions, forced: %s", ([transactions, forced, ok, detail]) => {
