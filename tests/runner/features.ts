@@ -34,7 +34,7 @@ export const features: Readonly<Record<string, readonly string[]>> = {
   ],
   edits: [...deployment, ...src("plan/changes/**", "operations/update.ts")],
   failover: [...elections, ...src("operations/drill/**", "operations/{switchover,failover}.ts")],
-  health: src("{health,observe,runtime}/**", "cli/status.ts"),
+  health: src("{health,observe,runtime}/**", "cli/status.ts", "cluster/nodes/reclone.ts"),
   hosts: [...elections, ...src("model/addresses.ts", "docker/{engine,ssh}.ts", "pulumi/unreachableHosts.ts")],
   image: src("image/**"),
   import: src("operations/import/**", "replication/**", "cli/import.ts"),
