@@ -59,8 +59,12 @@ class ArchiveTakeover:
                     mark_inherited_ready(state.timeline, state.restart_lsn // SEGMENT)
                     # The archiver checks for queued files on any signal, and otherwise once a minute.
                     signal_archiver(self.server.is_running(), signal.SIGHUP)
-        except (psycopg2.Error, OSError) as error:
-            print(f"cannot set up the archive slot, so this node may not retain unarchived WAL: {error}", flush=True)
+        except (psycopg2.Error, OSError, ValueError) as error:  # ValueError: the slot is gone
+            # Without backups, the HA loop may have found out only now that the slot is unused, and have dropped it.
+            if ARCHIVE_SLOT not in self.unused_slots:
+                print(
+                    f"cannot set up the archive slot, so this node may not retain unarchived WAL: {error}", flush=True
+                )
 
     def await_server(self, is_primary: bool, change: int) -> Any:
         """Returns a connection once the server has its new role, which Patroni announces early. None if the role has changed again."""
