@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { engineAt } from "../../../src/docker/engine.ts";
 import { paths } from "../../../src/model/paths.ts";
@@ -98,10 +99,10 @@ async function returnAlone(crash: Crash, victim: number): Promise<void> {
   const others = [...hostsExcept(victim, primary), primary];
   for (const host of others) await nodeOn(host).handle.kill();
 
-  const since = Date.now() / 1000;
+  const since = Date.now();
   if (crash === "power cut") await spread.hosts.boot(victim);
   else await nodeOn(victim).handle.start();
-  const log = () => nodeOn(victim).logSince(since);
+  const log = () => readLog(victim, since);
   const hasSettled =
     /waiting for leader to bootstrap|waiting for WAL to become available|healthiest node|promoted self/;
   await expect.poll(log, { timeout: 90_000 }).toMatch(hasSettled);
@@ -113,6 +114,13 @@ async function returnAlone(crash: Crash, victim: number): Promise<void> {
   for (const host of others) await nodeOn(host).handle.start();
   await spread.awaitReplication();
   expect(await log()).not.toContain("promoted self");
+}
+
+/** Reads the log's file, because `docker logs` ends at the zero bytes that a power cut can leave there. */
+async function readLog(host: number, since: number): Promise<string> {
+  const { Id } = (await nodeOn(host).inspect())!;
+  const lines = readFileSync(`${spread.hosts.mountPoint(host)}/containers/${Id}/${Id}-json.log`, "utf8").split("\n");
+  return lines.filter((line) => Date.parse(/"time":"([^"]+)"\}$/.exec(line)?.[1] ?? "") >= since).join("\n");
 }
 
 /** A restore stops the containers, so it takes an `up`. The cluster then has either its old data or the restored data. */
