@@ -100,8 +100,11 @@ def read_log(data: str) -> str:
 
 def last_replayed_time(output: str) -> str | None:
     """The time of the last replayed transaction or of the restore point, if any, from the server's log."""
-    times = re.findall(r"(?:restore point .*, time|was at log time) ([-\d]+ [\d:.]+\S*)", output)
-    return times[0] if times else None
+    # Each restartpoint of a long replay logs a time too, so the last one counts.
+    for label in ("recovery stopping at restore point .*, time", "completed transaction was at log time"):
+        if times := re.findall(rf"{label} ([-\d]+ [\d:.]+[-+][\d:]+)", output):
+            return times[-1]
+    return None
 
 
 def last_replayed_position(output: str) -> int:

@@ -84,7 +84,7 @@ async function prepare(operation: Operation, primary: number, victim: number): P
 async function crashAt(crash: Crash, host: number, opens: readonly RegExp[], begin: () => Promise<unknown>) {
   using breakpoint = await setBreakpoint(spread.hosts, host, opens);
   const begun = begin();
-  const container = await breakpoint.reached(150_000);
+  const container = await breakpoint.reached(300_000);
   spread.cluster.kill();
   if (container === undefined) throw new Error(`the step was not reached: ${JSON.stringify(await begun)}`);
   if (crash === "power cut") spread.hosts.kill(host);

@@ -5,7 +5,7 @@ import tempfile
 import unittest
 
 from programs import Failure
-from restored_server import NEEDS_NEW_BACKUP, create_missing_tablespace
+from restored_server import NEEDS_NEW_BACKUP, create_missing_tablespace, last_replayed_time
 
 
 def lacking(folder: str) -> str:
@@ -35,3 +35,17 @@ class Replay(unittest.TestCase):
         with self.assertRaises(Failure) as raised:
             create_missing_tablespace(lacking("/proc/fast"), f"{self.folder}/tablespaces")
         self.assertEqual(raised.exception.code, NEEDS_NEW_BACKUP)
+
+
+class LastReplayedTime(unittest.TestCase):
+    def test_is_not_that_of_an_earlier_restartpoint(self) -> None:
+        restartpoint = "DETAIL:  Last completed transaction was at log time 2026-12-20 10:00:00.5+00.\n"
+        target = 'LOG:  recovery stopping at restore point "before", time 2026-12-20 12:00:00.25+05:30\n'
+        end = "LOG:  last completed transaction was at log time 2026-12-20 11:00:00-03\n"
+        for log, expected in (
+            ("", None),
+            (restartpoint, "2026-12-20 10:00:00.5+00"),
+            (restartpoint + end, "2026-12-20 11:00:00-03"),
+            (restartpoint + target + end, "2026-12-20 12:00:00.25+05:30"),
+        ):
+            self.assertEqual(last_replayed_time(log), expected)
