@@ -40,12 +40,17 @@ async function readKept(node: string, table: string): Promise<string> {
   return cluster.paste(`echo 'table public.${table}' | ${inspect!.replace("-it", "-i")}`);
 }
 
-/** Leaves the cluster paused, with `first` as a primary that lacks the table, and the old primary down. */
+/** Leaves the cluster paused, with `first` as a primary that lacks the table, and the other nodes down. */
 async function promoteWithout(table: string): Promise<void> {
   await cluster.shell(primary, "patronictl pause --wait");
+  // `--wait` gives up after two seconds.
+  for (const node of nodes) {
+    const settings = () => cluster.shell(node, `cat ${paths.data}/patroni.dynamic.json`);
+    await expect.poll(settings, { timeout: 60_000 }).toContain('"pause": true');
+  }
   await signalReceiver(first, "STOP");
   await cluster.sql(primary, `create table ${table} as select 'acknowledged' as state`, "app");
-  await handle(primary).kill();
+  for (const node of [second, primary]) await handle(node).kill();
   await signalReceiver(first, "KILL");
   await soon("the standby restarts", async () => {
     const { stdout } = await cluster.container(first).exec(["patronictl", "restart", "--force", cluster.name, first]);
@@ -58,10 +63,13 @@ async function promoteWithout(table: string): Promise<void> {
 test("after `pg_ctl promote` of a lagging standby, rewinds keep the commits that it lacks, even after a switchover", async () => {
   await promoteWithout("lost");
   await cluster.shell(first, "patronictl resume --wait");
-  await soon("the other standby is a voter", async () => /Quorum Standby +\| streaming/.test(await members(first)));
-  await cluster.run("switchover", "--to", second);
   await handle(primary).start();
   await awaitStandby(cluster, primary);
+  expect(await keptOn(primary)).toHaveLength(1);
+  await soon("the old primary is a voter", async () => /Quorum Standby +\| streaming/.test(await members(first)));
+  await cluster.run("switchover", "--to", primary);
+  await handle(second).start();
+  await awaitStandby(cluster, second);
   for (const node of [primary, second]) {
     expect(await keptOn(node)).toHaveLength(1);
     expect(await readKept(node, "lost")).toContain("acknowledged");
@@ -78,6 +86,7 @@ test("`patronictl reinit` keeps the commits that the primary lacks, and nothing 
   // In maintenance mode, the old primary's server stays down, and is not rewound.
   await expect.poll(() => members(first), { timeout: 60_000 }).toMatch(new RegExp(`${primary} .* stopped`));
   await reinit(primary);
+  await handle(second).start();
   await cluster.shell(first, "patronictl resume --wait");
   for (const node of [primary, second]) await awaitStandby(cluster, node);
   expect(await readKept(primary, "reinitialized")).toContain("acknowledged");
