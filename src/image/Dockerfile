@@ -14,7 +14,7 @@ ENV LANG=C.UTF-8 \
 ARG UPDATED
 
 # Debian has one PostgreSQL version; the others come from PGDG. pgBackRest comes from there only for versions that are newer
-# than Debian's package of it. Some of the default extensions may have no package for a new version yet.
+# than Debian's package of it. PGDG's other packages rank below Debian's. Some default extensions may have no package for a new version yet.
 # The second dist-upgrade is for pinned packages that are already installed. Until its release, a version's libpq5 is in a component of its own.
 # Patroni is pinned to one upstream release, in its newest package revision. PGDG's archive keeps every release.
 # Since PostgreSQL 18, JIT compilation is a separate package.
@@ -36,7 +36,7 @@ RUN groupadd --system --gid 999 postgres \
  && if ! apt-cache show "postgresql-${POSTGRES_VERSION}" > /dev/null 2>&1; then \
       tools=$([ "$POSTGRES_VERSION" -le 18 ] || echo pgbackrest postgresql-common postgresql-client-common); \
       printf "Package: %s\nPin: release n=$release\nPin-Priority: %s\n\n" \
-        "*" -1 "postgresql-${POSTGRES_VERSION}* postgresql-client-${POSTGRES_VERSION} libpq5 $tools" 600 \
+        "*" 100 "postgresql-${POSTGRES_VERSION}* postgresql-client-${POSTGRES_VERSION} libpq5 $tools" 600 \
         > /etc/apt/preferences.d/pgdg; \
       /usr/share/postgresql-common/pgdg/apt.postgresql.org.sh -y ${tools:+-c "$POSTGRES_VERSION"}; \
       apt-get dist-upgrade -y --no-install-recommends; \
@@ -59,14 +59,16 @@ RUN groupadd --system --gid 999 postgres \
     done
 
 # Extensions that a stack declares, and that the image lacks. Debian names their packages after them, with or without a version.
+# PGDG builds some, such as PostGIS, against its own newer libraries. Only without strict pinning does apt take those in place of Debian's.
 ARG EXTENSIONS
 RUN if [ -n "$EXTENSIONS" ]; then \
       apt-get update; \
+      solver=$([ ! -e /etc/apt/preferences.d/pgdg ] || echo --solver 3.0 --no-strict-pinning); \
       for extension in $EXTENSIONS; do \
         name=$(echo "${extension#pg_}" | tr _ -); \
         package=$(apt-cache search --names-only "^postgresql-$POSTGRES_VERSION-(pg-?)?$name(-[0-9.]+)?\$" | sort -V | tail -1 | cut -d " " -f 1); \
         [ -n "$package" ] || { echo "Debian has no extension $extension for PostgreSQL $POSTGRES_VERSION."; exit 1; }; \
-        apt-get install -y --no-install-recommends "$package" || exit 1; \
+        apt-get install -y --no-install-recommends $solver "$package" || exit 1; \
       done; \
       rm -rf /var/lib/apt/lists/* /var/cache/apt/*; \
     fi
