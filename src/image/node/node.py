@@ -29,8 +29,8 @@ LINKS = {
     "/run/postgresql/patroni": CONFIG,
     f"{PGBACKREST}/pgbackrest.conf": "/etc/postgres-cluster/archive/pgbackrest.conf",
 }
-# Seconds. Docker kills a container that has not stopped after 120.
-CHECKPOINT_TIMEOUT = 90
+# Seconds. At a reboot, systemd gives Docker 90 s to stop, and the shutdown and the switchover need the rest.
+CHECKPOINT_TIMEOUT = 60
 
 
 def start_server(pipe: Any, command: list[str], environment: dict[str, str]) -> None:
