@@ -14,6 +14,7 @@ from unittest import mock
 from files import read_text, write_text
 from programs import Failure, run
 from wal import SEGMENT, as_lsn, file_name
+from wal_source import replication_command
 
 FOLDER = tempfile.mkdtemp()
 PRIMARY, DATA = f"{FOLDER}/primary", f"{FOLDER}/volume/data"
@@ -105,6 +106,14 @@ class PreviousData(Case):
         run("postgres", "--single", "-F", "-D", self.replaced, "postgres", input="create table only_here ()\n")
         sql("select pg_logical_emit_message(true, 'ahead', repeat('x', 1000000))")
         self.assertEqual(self.remaining(), ["diverged"])
+
+
+class TimelineHistory(unittest.TestCase):
+    def test_keeps_the_name_of_a_restore_point_that_has_the_field_separator(self) -> None:
+        history = '1\t0/3000000\tat restore point "a|b"\n2\t0/4000000\tno recovery target specified'
+        write_text(f"{PRIMARY}/pg_wal/00000009.history", f"{history}\n")
+        self.addCleanup(os.remove, f"{PRIMARY}/pg_wal/00000009.history")
+        self.assertEqual(replication_command(f"host={FOLDER}", "TIMELINE_HISTORY 9"), ["00000009.history", history])
 
 
 class FromBackup(Case):

@@ -66,6 +66,12 @@ class RealWal(unittest.TestCase):
         found = [commits_after(self.data, 1, end.position) for end in ends]
         self.assertEqual([None if each is None else len(each) for each in found], [2, 2, 1, 0])
 
+    def test_the_prefix_of_a_message_is_not_taken_for_a_commit(self) -> None:
+        start = self.commit()
+        line = "rmgr: Transaction len 34, tx: 7, lsn: FF/0, prev 0/0, desc: COMMIT 2026-99-99 10:00:00.0 UTC"
+        self.flushed_after(f"select pg_logical_emit_message(true, E'\\n{line}\\r{line}\\n', '')")
+        self.assertEqual(len(commits_after(self.data, 1, start.position) or []), 1)
+
     def test_data_counts_as_restored_only_until_its_first_promotion(self) -> None:
         self.assertFalse(is_restored(self.data, WalEnd(1, 0)))
         record_restore(self.data)

@@ -55,14 +55,15 @@ def last_commit(data: str, history: History, end: int) -> ClientCommit | None:
 
 def read_commits(*where: str) -> list[ClientCommit] | None:
     """`where`: arguments of pg_waldump. Leaves out the empty commits that the cluster writes itself."""
-    dump = execute("pg_waldump", "--rmgr=Transaction", "--rmgr=LogicalMessage", *where)
+    # Two runs, because any role can write a message whose prefix looks like the line of a commit.
+    dump = execute("pg_waldump", "--rmgr=Transaction", *where)
     if dump.returncode != 0 and not END_OF_WAL.search(dump.stderr):
         return None
-    commits, own = [], set()
-    for line in dump.stdout.splitlines():
-        if message := OWN_MESSAGE.match(line):
-            own.add(message["xid"])
-        elif (record := COMMIT.match(line)) and record["xid"] not in own:
-            at = datetime.datetime.fromisoformat(record["at"]).replace(tzinfo=datetime.UTC)
-            commits.append(ClientCommit(position(record["lsn"]), at))
-    return commits
+    records = [record for line in dump.stdout.split("\n") if (record := COMMIT.match(line))]
+    messages = execute("pg_waldump", "--rmgr=LogicalMessage", *where).stdout if records else ""
+    own = {message["xid"] for line in messages.split("\n") if (message := OWN_MESSAGE.match(line))}
+    return [
+        ClientCommit(position(each["lsn"]), datetime.datetime.fromisoformat(each["at"]).replace(tzinfo=datetime.UTC))
+        for each in records
+        if each["xid"] not in own
+    ]

@@ -66,8 +66,7 @@ class AutoReinit:
             cannot_start = self.state == "starting" and needs_abandoned_wal(self.server.controldata())
             if cannot_start or any(self.is_removed(*each) for each in self.waits_at()):
                 return (
-                    self.ha.reinitialize()
-                    or "the primary no longer has the WAL that this standby needs: cloning it again"
+                    self.ha.reinitialize() or "this standby needs WAL that the primary does not have: cloning it again"
                 )
             return self.restart_if_needed()
         return None

@@ -1,6 +1,6 @@
 """Records in etcd which promotions have lost no acknowledged commit. See ADR 0104.
 
-Only an election with synchronous replication proves that. A promotion without a record, whoever made it, may have lost
+Only an election with synchronous replication proves that. Any promotion without a record, even a manual one, may have lost
 commits, and `diverged_data` then keeps the data of the nodes that have them.
 """
 

@@ -21,13 +21,13 @@ class SystemState(NamedTuple):
 def replication_command(server: str, command: str) -> list[str]:
     """Returns the fields of the command's result. `server` is a connection string."""
     output = run("psql", "-XAt", f"{server} replication=true", "-c", command, timeout=10)
-    return output.rstrip("\n").split("|")
+    # Only the content of a history file has users' text, the names of restore points. It is the last field.
+    return output.rstrip("\n").split("|", 1 if command.startswith("TIMELINE_HISTORY") else -1)
 
 
 def identify_system(server: str) -> SystemState:
     identifier, timeline, flushed, _database = replication_command(server, "IDENTIFY_SYSTEM")
-    # A history file quotes the names of restore points, which may contain the field separator.
-    text = "|".join(replication_command(server, f"TIMELINE_HISTORY {timeline}")[1:]) if int(timeline) > 1 else ""
+    text = replication_command(server, f"TIMELINE_HISTORY {timeline}")[1] if int(timeline) > 1 else ""
     return SystemState(identifier, History.read(int(timeline), text), position(flushed))
 
 
