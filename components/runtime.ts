@@ -1,4 +1,5 @@
 import * as pulumi from "@pulumi/pulumi";
+import { printable } from "../src/util/output.ts";
 import { redact } from "../src/util/redact.ts";
 
 /** Whether the program runs in a unit test with Pulumi's mocks, without a Pulumi engine. */
@@ -7,7 +8,8 @@ export const isMocked = (): boolean => pulumi.runtime.getEngine() === undefined;
 /** Whether the Automation API runs the program in the caller's process, which must survive it. */
 export const isInline = (): boolean => process.env.PULUMI_NODEJS_MONITOR === undefined;
 
-export const log = (level: "info" | "warn" | "error", text: string): Promise<void> => pulumi.log[level](redact(text));
+export const log = (level: "info" | "warn" | "error", text: string): Promise<void> =>
+  pulumi.log[level](printable(redact(text)));
 
 /** Ends the program with just this message. An error thrown in an output would be repeated for each dependent resource. */
 export async function abort({ message }: Error): Promise<never> {

@@ -1,5 +1,6 @@
 import { hasNodeContainers } from "../docker/clusterContainers.ts";
 import { describeReparentedCluster } from "../pulumi/renamedStack.ts";
+import { writeStderr, writeStdout } from "../util/output.ts";
 
 /**
  * `beginCluster STACK URN`: runs before Pulumi creates a cluster that a user's program declares. If nodes exist already, Pulumi has
@@ -7,7 +8,7 @@ import { describeReparentedCluster } from "../pulumi/renamedStack.ts";
  */
 const [stack = "", urn = ""] = process.argv.slice(2);
 if (await hasNodeContainers(stack)) {
-  process.stderr.write(`${describeReparentedCluster(stack, urn, true)}\n`);
+  writeStderr(`${describeReparentedCluster(stack, urn, true)}\n`);
   process.exit(1);
 }
-process.stdout.write(process.env.ENGINE ?? "");
+writeStdout(process.env.ENGINE ?? "");

@@ -1,3 +1,4 @@
+import { writeStderr } from "../util/output.ts";
 import { redact } from "../util/redact.ts";
 import "../util/lazyModules.mjs";
 import { enableCompileCache } from "node:module";
@@ -21,6 +22,6 @@ if (hook === undefined) throw new Error(`usage: main.ts ${Object.keys(hooks).joi
 try {
   await hook();
 } catch (error) {
-  process.stderr.write(`${redact(describeError(error))}\n`);
+  writeStderr(`${redact(describeError(error))}\n`);
   process.exitCode = 1;
 }

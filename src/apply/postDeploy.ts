@@ -8,6 +8,7 @@ import { isDataLossAllowed } from "../pulumi/programVariables.ts";
 import { reconcileCluster } from "../reconcile/reconcile.ts";
 import { writeClusterRecord } from "../runtime/clusterRecord.ts";
 import { requireEnv } from "../util/environment.ts";
+import { writeStdout } from "../util/output.ts";
 import { say } from "../util/progress.ts";
 import { UserError } from "../util/userError.ts";
 
@@ -27,5 +28,5 @@ export async function postDeploy(): Promise<void> {
   if (!report.ok)
     throw new UserError("The cluster is not verified: the causes are listed above. Start with the first remedy.");
 
-  process.stdout.write(summariseReport(report));
+  writeStdout(summariseReport(report));
 }

@@ -25,6 +25,7 @@ import type { HostSpec } from "../model/clusterSpec.ts";
 import { paths } from "../model/paths.ts";
 import { environmentName, futureScopesKey } from "../plan/recordedSpec.ts";
 import { filesDeferredOutput, requireEnv } from "../util/environment.ts";
+import { writeStdout } from "../util/output.ts";
 import { say } from "../util/progress.ts";
 import { asYaml } from "../util/yaml.ts";
 
@@ -38,7 +39,7 @@ export async function provideFiles(): Promise<void> {
   const unreachable = HOST && (await findPingError(engineAt()));
   if (unreachable) {
     say(`host ${HOST} is skipped; a later \`up\` will write its config files: ${unreachable}`);
-    process.stdout.write(filesDeferredOutput);
+    writeStdout(filesDeferredOutput);
     return;
   }
   const allContainers: readonly ContainerPlan[] = JSON.parse(requireEnv("CONTAINERS"));
@@ -92,7 +93,7 @@ export async function provideFiles(): Promise<void> {
       await refuseEmptyDatabase(job, stack, repository !== undefined);
   } else if (running.length > 0) await reloadContainers(running, unread);
   await recordLoadedFiles(job, texts, image);
-  process.stdout.write(hash("sha256", JSON.stringify(files)).slice(0, 16));
+  writeStdout(hash("sha256", JSON.stringify(files)).slice(0, 16));
 }
 
 const isNode = (each: ContainerPlan): each is NodePlan => each.role === "node";

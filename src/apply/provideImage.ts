@@ -3,6 +3,7 @@ import { findPingError } from "../docker/clusterContainers.ts";
 import { distributeImage } from "../docker/distributeImage.ts";
 import { engineAt } from "../docker/engine.ts";
 import { requireEnv } from "../util/environment.ts";
+import { writeStdout } from "../util/output.ts";
 import { say } from "../util/progress.ts";
 
 /** Copies the image to this host from another host or from the local machine, which builds it if no host has it. Prints its name. */
@@ -13,5 +14,5 @@ export async function provideImage(): Promise<void> {
   const unreachable = await findPingError(engine);
   if (unreachable) say(`this host is skipped and keeps its current image: ${unreachable}`);
   else await distributeImage(engine, image, sourceHosts, say);
-  process.stdout.write(image.name);
+  writeStdout(image.name);
 }

@@ -1,5 +1,6 @@
 import { engineHasAnyResource, readEngineIdentity } from "../pulumi/sameEngine.ts";
 import { commandLine } from "../util/commandLine.ts";
+import { writeStderr, writeStdout } from "../util/output.ts";
 
 /**
  * Fails if the Docker Engine in use is not the cluster's. Pulumi runs this in two cases: on an update, when the Engine's identity
@@ -10,8 +11,8 @@ const containers = CONTAINERS.split(" ").map((id) => ({ type: "docker:index/cont
 const [recorded, current] =
   previousOutput === undefined ? [input, await readEngineIdentity()] : [previousOutput, input];
 if (current !== recorded && !(CONTAINERS && (await engineHasAnyResource(containers)))) {
-  process.stderr.write(`The cluster was created on the Docker Engine ${recorded}, but the one in use is ${current}.
+  writeStderr(`The cluster was created on the Docker Engine ${recorded}, but the one in use is ${current}.
 Nothing was changed. Switch to the cluster's Engine. If that Engine was only renamed: ${commandLine("up")} --stack NAME\n`);
   process.exit(1);
 }
-process.stdout.write(current);
+writeStdout(current);

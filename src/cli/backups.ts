@@ -12,6 +12,7 @@ import { Patroni } from "../postgres/patroni.ts";
 import { loadPlan } from "../reconcile/loadPlan.ts";
 import { prepare } from "../toolchain/prepare.ts";
 import { commandLine } from "../util/commandLine.ts";
+import { writeStderr, writeStdout } from "../util/output.ts";
 import { textTable } from "../util/textTable.ts";
 import { formatAgo, formatBytes, formatMinute } from "../util/units.ts";
 import { UserError } from "../util/userError.ts";
@@ -30,12 +31,12 @@ export const backup = (options: BackupOptions): Promise<number> =>
   onEachRepository(options, (plan, service) => takeBackup(plan, service, options));
 
 async function takeBackup(plan: ClusterPlan, service: BackupService, { stack, full, onlyProve }: BackupOptions) {
-  if (service.kind === "second") process.stderr.write("The second repository:\n");
+  if (service.kind === "second") writeStderr("The second repository:\n");
   const args = onlyProve ? ["prove"] : ["now", full ? "full" : "diff"];
   const { scopes } = plan;
   for (const scope of scopes) {
     const { name, stanza } = scope;
-    const say = (line: string) => process.stderr.write(`${scopes.length > 1 ? `${name}: ` : ""}${line}\n`);
+    const say = (line: string) => writeStderr(`${scopes.length > 1 ? `${name}: ` : ""}${line}\n`);
     if (!onlyProve && !(await new Patroni(plan, scope).leader())) {
       say(
         `No primary was found, so the backup may wait for minutes and then fail. Details: ${commandLine("status")} --stack ${stack}`,
@@ -51,7 +52,7 @@ export async function backups(options: BackupOptions): Promise<number> {
   const code = await onEachRepository(options, async (plan, service) =>
     scopes.push(...(await readBackups(plan, service))),
   );
-  process.stdout.write(options.json ? `${JSON.stringify(scopes, null, 2)}\n` : scopes.map(render).join("\n"));
+  writeStdout(options.json ? `${JSON.stringify(scopes, null, 2)}\n` : scopes.map(render).join("\n"));
   return scopes.some(({ fault }) => fault) ? 1 : code;
 }
 
@@ -68,7 +69,7 @@ async function onEachRepository(
   for (const service of services) {
     await work(plan, service.kind ? service : await findActiveService(plan)).catch((error) => {
       if (services.length === 1 || !(error instanceof UserError)) throw error;
-      process.stderr.write(`${error.message}\n`);
+      writeStderr(`${error.message}\n`);
       code = 1;
     });
   }

@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { markOf } from "../plan/changes/review.ts";
+import { writeStderr } from "../util/output.ts";
 import { UserError } from "../util/userError.ts";
 
 export interface CommentOptions {
@@ -25,13 +26,13 @@ export async function comment({ file, head, topic = "preview" }: CommentOptions,
   const body = `${mark}\n${readFileSync(file, "utf8").replaceAll(mark, "").trim()}`;
   const forge = env.GITLAB_CI ? gitlab(env) : await github(env, head);
   if (forge === undefined) {
-    process.stderr.write(`${head} has no open pull request any more.\n`);
+    writeStderr(`${head} has no open pull request any more.\n`);
     return 0;
   }
   const existingId = await findOwnComment(forge, mark);
   const [method, url] = existingId ? [forge.update, forge.comment(existingId)] : ["POST", forge.comments];
   await callApi(forge.headers, method, url, { body });
-  process.stderr.write(`The comment was ${existingId ? "updated" : "created"}.\n`);
+  writeStderr(`The comment was ${existingId ? "updated" : "created"}.\n`);
   return 0;
 }
 

@@ -8,6 +8,7 @@ import { rulesPath } from "../features/copies/rules.ts";
 import { openStore } from "../features/copies/store.ts";
 import { loadPlan } from "../reconcile/loadPlan.ts";
 import { prepare } from "../toolchain/prepare.ts";
+import { writeStdout } from "../util/output.ts";
 import { createProgress, say } from "../util/progress.ts";
 import { callerDir } from "../util/project.ts";
 import { interruptibly } from "../util/signals.ts";
@@ -35,7 +36,7 @@ export async function copy(options: CopyOptions): Promise<number> {
       : await run(options, new AbortController().signal);
   if (typeof result === "number") return result;
   const [text, json, exitCode = 0] = result;
-  process.stdout.write(`${options.json ? JSON.stringify(json, null, 2) : text}\n`);
+  writeStdout(`${options.json ? JSON.stringify(json, null, 2) : text}\n`);
   return exitCode;
 }
 

@@ -7,6 +7,7 @@ import { renderDrill } from "../operations/drill/report.ts";
 import { drillPage } from "../operations/drill/reportPage.ts";
 import { appliedCluster, prepareApplied } from "../reconcile/appliedCluster.ts";
 import { commandLine } from "../util/commandLine.ts";
+import { writeStderr, writeStdout } from "../util/output.ts";
 import { interruptibly } from "../util/signals.ts";
 import { UserError } from "../util/userError.ts";
 
@@ -34,7 +35,7 @@ export async function drill({ stack, json, direct, ...options }: DrillCommandOpt
     ? directConnectionString(plan, applied.secrets.owner, caFileOf(stack, prepared.project))
     : undefined;
   const logEvent = ({ at, what }: { at: number; what: string }) =>
-    process.stderr.write(`${(at / 1000).toFixed(1).padStart(5)} s  ${what}\n`);
+    writeStderr(`${(at / 1000).toFixed(1).padStart(5)} s  ${what}\n`);
   return interruptibly(async (interrupted) => {
     try {
       const result = await runDrill(
@@ -48,12 +49,12 @@ export async function drill({ stack, json, direct, ...options }: DrillCommandOpt
       const page = join(folder, `drill-${stack}-${options.scenario}.html`);
       await mkdir(folder, { recursive: true });
       await writeFile(page, drillPage(result));
-      process.stdout.write(`${json ? JSON.stringify(result, null, 2) : renderDrill(result)}\n`);
-      process.stderr.write(`Report with a chart: ${page}\n`);
+      writeStdout(`${json ? JSON.stringify(result, null, 2) : renderDrill(result)}\n`);
+      writeStderr(`Report with a chart: ${page}\n`);
       return result.ok ? 0 : 1;
     } catch (error) {
       if (!interrupted.aborted || (error !== interrupted.reason && (error as Error).name !== "AbortError")) throw error;
-      process.stderr.write("Interrupted: the fault is undone, and the drill's rows are removed.\n");
+      writeStderr("Interrupted: the fault is undone, and the drill's rows are removed.\n");
       return interrupted.reason;
     }
   });

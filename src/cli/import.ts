@@ -20,6 +20,7 @@ import type { Comparison } from "../replication/compareData.ts";
 import { type Conninfo, isUrl, parseUrl, withPassword } from "../replication/conninfo.ts";
 import { prepare } from "../toolchain/prepare.ts";
 import { commandLine } from "../util/commandLine.ts";
+import { writeStderr, writeStdout } from "../util/output.ts";
 import { createProgress, type Progress } from "../util/progress.ts";
 import { interruptibly } from "../util/signals.ts";
 import { formatCount, pluralize } from "../util/units.ts";
@@ -74,7 +75,7 @@ To import into a separate database on ${plan.logical.publisher}, which is not pu
       } catch (error) {
         if (!interrupted.aborted) throw error;
         const next = from === undefined ? "continue" : "start over";
-        process.stderr.write(`Interrupted. Run the same command to ${next}.\n`);
+        writeStderr(`Interrupted. Run the same command to ${next}.\n`);
         return interrupted.reason;
       }
     }),
@@ -146,7 +147,7 @@ async function compareSchemaAndSettings({ tools, target, progress }: ImportConte
 }
 
 async function abandonImport({ target, tools }: ImportContext): Promise<number> {
-  process.stdout.write(`${(await abandon(tools, target)).join("\n")}\n`);
+  writeStdout(`${(await abandon(tools, target)).join("\n")}\n`);
   return 0;
 }
 
@@ -193,6 +194,6 @@ function printResult(
     ...(others.length > 0 ? ["Other differences from the source:", ...others.map((each) => `- ${each}`)] : []),
     next,
   ];
-  process.stdout.write(`${json ? JSON.stringify({ ...result, others, next }, null, 2) : lines.join("\n")}\n`);
+  writeStdout(`${json ? JSON.stringify({ ...result, others, next }, null, 2) : lines.join("\n")}\n`);
   return differences.length + late > 0 ? 1 : 0;
 }

@@ -16,6 +16,7 @@ import { modules } from "../toolchain/compileCache.mjs";
 import { findNewestPostgres } from "../toolchain/newestPostgres.ts";
 import { callerPulumiHome } from "../toolchain/pulumi.ts";
 import { packageText, programs, projectText, stackText } from "../toolchain/scaffold.ts";
+import { writeStdout } from "../util/output.ts";
 import { say } from "../util/progress.ts";
 import { ifFileExists } from "../util/project.ts";
 import { replaceFile } from "../util/replaceFile.ts";
@@ -73,7 +74,7 @@ export async function init({ cwd, stack, commands }: InitOptions): Promise<numbe
   }
   const hasScript = JSON.parse(read(folder, "package.json")!).scripts?.up?.includes(packageJson.name);
   const up = hasScript ? "npm run up --" : `npx ${packageJson.name} up`;
-  process.stdout.write(`Next: ${folder === cwd ? "" : `cd ${displayPath(".")} && `}${up} --stack ${stack}\n`);
+  writeStdout(`Next: ${folder === cwd ? "" : `cd ${displayPath(".")} && `}${up} --stack ${stack}\n`);
   return 0;
 }
 

@@ -1,6 +1,7 @@
 import { type LoadOptions, type LoadResult, loadTable, readLoad, writeLoad } from "../operations/drill/load.ts";
 import { formatElapsed } from "../operations/drill/report.ts";
 import { appliedCluster, prepareApplied } from "../reconcile/appliedCluster.ts";
+import { writeStdout } from "../util/output.ts";
 import { createProgress } from "../util/progress.ts";
 import { interruptibly } from "../util/signals.ts";
 import { formatCount } from "../util/units.ts";
@@ -23,7 +24,7 @@ export async function load({ stack, read, json, ...options }: LoadCommandOptions
         ? readLoad(cluster.readOnlyConnectionString, options, onProgress, interrupted)
         : writeLoad(cluster.connectionString, options, onProgress, interrupted);
     });
-    process.stdout.write(`${json ? JSON.stringify(result, null, 2) : render(result, read === true)}\n`);
+    writeStdout(`${json ? JSON.stringify(result, null, 2) : render(result, read === true)}\n`);
     if (interrupted.aborted) return interrupted.reason;
     return result.done === options.rows ? 0 : 1;
   });

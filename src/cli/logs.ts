@@ -5,6 +5,7 @@ import { allContainers, type ClusterPlan, clientScope } from "../model/clusterPl
 import { Patroni } from "../postgres/patroni.ts";
 import { loadRunningPlan } from "../reconcile/loadPlan.ts";
 import { prepare } from "../toolchain/prepare.ts";
+import { writeStderr, writeStdout } from "../util/output.ts";
 import { interruptibly } from "../util/signals.ts";
 import { UserError } from "../util/userError.ts";
 
@@ -27,17 +28,17 @@ export async function logs({ stack, name, follow, since, tail }: LogsOptions): P
   const lines = tail ?? (since === undefined ? defaultTailLines : undefined);
   const range = { ...(lines && { tail: lines }), ...(since && { since: Math.floor(Date.now() / 1000 - since) }) };
   if (!follow) {
-    process.stdout.write(`${await container.logs(range)}\n`);
+    writeStdout(`${await container.logs(range)}\n`);
     return 0;
   }
   return interruptibly(async (interrupted) => {
     const { input, output, errors } = await container.followLog(range);
-    for (const stream of [output, errors]) stream.pipe(process.stdout, { end: false });
+    for (const stream of [output, errors]) stream.setEncoding("utf8").on("data", writeStdout);
     // Stop when the pipe is closed, as after `| head`.
     process.stdout.once("error", () => input.destroy());
     interrupted.addEventListener("abort", () => input.destroy());
     await Promise.all([once(output, "end"), once(errors, "end")]);
-    if (!interrupted.aborted) process.stderr.write(`${container.name} has stopped.\n`);
+    if (!interrupted.aborted) writeStderr(`${container.name} has stopped.\n`);
     return 0;
   });
 }
@@ -61,7 +62,7 @@ async function findPrimary(plan: ClusterPlan): Promise<string> {
   if (primary === undefined) {
     throw new UserError(`Stack ${plan.stack} has no running primary, so name a container. ${listContainers(plan)}`);
   }
-  process.stderr.write(`Log of ${primary.name}, the primary:\n`);
+  writeStderr(`Log of ${primary.name}, the primary:\n`);
   return primary.name;
 }
 

@@ -11,6 +11,7 @@ import type { ClusterPlan } from "../model/clusterPlan.ts";
 import { Connections } from "../postgres/connections.ts";
 import { loadRunningPlan } from "../reconcile/loadPlan.ts";
 import { prepare } from "../toolchain/prepare.ts";
+import { writeStdout } from "../util/output.ts";
 import { interruptibly } from "../util/signals.ts";
 import { chooseNode } from "./chooseNode.ts";
 
@@ -32,7 +33,7 @@ export async function open({ stack, port = 0 }: OpenOptions): Promise<number> {
     server.listen(port, "127.0.0.1");
     await once(server, "listening");
     const address = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-    process.stdout.write(`${address}  (Ctrl-C ends)\n`);
+    writeStdout(`${address}  (Ctrl-C ends)\n`);
     openBrowser(address);
     await once(interrupted, "abort");
     server.close();

@@ -33,6 +33,7 @@ import { describePrimaries } from "../reconcile/currentState.ts";
 import { findForeignContainers, withForeign } from "../reconcile/stateMismatch.ts";
 import { prepare } from "../toolchain/prepare.ts";
 import { commandLine } from "../util/commandLine.ts";
+import { writeStderr, writeStdout } from "../util/output.ts";
 import { projectDir } from "../util/project.ts";
 import { checkForPackageUpdates } from "./packages.ts";
 import { checkOut, reviewStacks } from "./revision.ts";
@@ -53,7 +54,7 @@ export type Format = "text" | "markdown" | "json";
 export async function preview(options: PreviewOptions): Promise<number> {
   const takeOverNote = options.format === "text" && !options.diff && previewTakeOver(options.stack);
   if (takeOverNote) {
-    process.stdout.write(takeOverNote);
+    writeStdout(takeOverNote);
     return 0;
   }
   const code = await previewChanges(options);
@@ -146,18 +147,18 @@ export async function previewAgainst(revision: string, stack: string | undefined
 async function reportPackageUpdates(stack: string): Promise<void> {
   const packages = await checkForPackageUpdates(stack);
   if (!packages?.newer?.length) return;
-  process.stderr.write(
+  writeStderr(
     `To install newer packages (${describePackageUpdates(packages)}): ${commandLine("update")} --stack ${stack}
 Writes pause for one switchover, and for some seconds while the proxy is replaced, which ends every connection.\n`,
   );
 }
 
 function print(reviews: readonly Review[], format: Format): number {
-  if (format === "markdown") process.stdout.write(renderMarkdown(reviews));
+  if (format === "markdown") writeStdout(renderMarkdown(reviews));
   else if (format === "json") {
     const all = reviews.map((each) => ({ headline: headline(each), refused: isRefused(each), ...each }));
-    process.stdout.write(`${JSON.stringify(all, null, 2)}\n`);
-  } else process.stdout.write(reviews.map(renderText).join("\n") || "No cluster changes.\n");
+    writeStdout(`${JSON.stringify(all, null, 2)}\n`);
+  } else writeStdout(reviews.map(renderText).join("\n") || "No cluster changes.\n");
   return reviews.some(isRefused) ? 1 : 0;
 }
 

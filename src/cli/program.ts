@@ -1,6 +1,7 @@
 import { Command, CommanderError } from "commander";
 import { describeError } from "../docker/describeError.ts";
 import { commandLine } from "../util/commandLine.ts";
+import { writeStderr } from "../util/output.ts";
 import { createCli } from "./commands/builder.ts";
 import { addCopyCommand } from "./commands/copy.ts";
 import { addDataCommands } from "./commands/data.ts";
@@ -34,7 +35,7 @@ export async function main(args: readonly string[]): Promise<number> {
     return exitCode;
   } catch (error) {
     if (error instanceof CommanderError) return error.exitCode; // commander has already printed the message or the help
-    process.stderr.write(`${describeError(error)}\n`);
+    writeStderr(`${describeError(error)}\n`);
     return 1;
   }
 }

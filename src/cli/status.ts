@@ -13,6 +13,7 @@ import { Connections } from "../postgres/connections.ts";
 import { loadRunningPlan } from "../reconcile/loadPlan.ts";
 import { checkLostVolumes } from "../reconcile/refusals.ts";
 import { prepare } from "../toolchain/prepare.ts";
+import { writeStdout } from "../util/output.ts";
 import { readPackageStatus } from "./packages.ts";
 
 export interface StatusOptions {
@@ -26,7 +27,7 @@ const exitCodes = { healthy: 0, degraded: 1, down: 2 };
 export async function status({ stack, json }: StatusOptions): Promise<number> {
   const plan = await loadRunningPlan(stack);
   const current = await readCurrentStatus(plan);
-  process.stdout.write(`${json ? JSON.stringify(current, null, 2) : renderStatus(current)}\n`);
+  writeStdout(`${json ? JSON.stringify(current, null, 2) : renderStatus(current)}\n`);
   return exitCodes[current.health];
 }
 

@@ -3,6 +3,7 @@ import { Connections } from "../postgres/connections.ts";
 import { loadPlan } from "../reconcile/loadPlan.ts";
 import { advanceSequences, readSequenceValues } from "../replication/subscription.ts";
 import { prepare } from "../toolchain/prepare.ts";
+import { writeStdout } from "../util/output.ts";
 import { UserError } from "../util/userError.ts";
 
 /** Sets the subscribers' sequences to the publisher's. */
@@ -22,6 +23,6 @@ export async function syncSequences({ stack, json }: { stack: string; json?: boo
   const updated = (await Promise.all(perNode)).flat();
   const lines = updated.map(({ node, name, from, to }) => `${node}: ${name} is ${to} now (was ${from ?? "unused"})`);
   const text = json ? JSON.stringify(updated, null, 2) : lines.join("\n") || "Every sequence is up to date.";
-  process.stdout.write(`${text}\n`);
+  writeStdout(`${text}\n`);
   return 0;
 }

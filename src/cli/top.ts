@@ -2,6 +2,7 @@ import { readTop } from "../health/top/readTop.ts";
 import { type TopSection, topSections } from "../health/top/sections.ts";
 import { loadRunningPlan } from "../reconcile/loadPlan.ts";
 import { prepare } from "../toolchain/prepare.ts";
+import { writeStdout } from "../util/output.ts";
 import { textTable } from "../util/textTable.ts";
 import { chooseNode } from "./chooseNode.ts";
 
@@ -18,7 +19,7 @@ export async function top(options: TopOptions): Promise<number> {
   await prepare({ docker: "answers", cluster: plan.stack, quiet: true });
   const found = await readTop(plan, await chooseNode(plan, options), options.limit);
   const text = options.json ? JSON.stringify(found, null, 2) : topSections(plan.stack, found).map(render).join("\n\n");
-  process.stdout.write(`${text}\n`);
+  writeStdout(`${text}\n`);
   return found.errors.length > 0 ? 1 : 0;
 }
 

@@ -12,6 +12,7 @@ import { stackConfigPath } from "../model/clusterSpec.ts";
 import { proxyHostName } from "../model/paths.ts";
 import { features } from "../plan/features.ts";
 import { type AppliedCluster, appliedCluster, prepareApplied } from "../reconcile/appliedCluster.ts";
+import { writeStdout } from "../util/output.ts";
 import { UserError } from "../util/userError.ts";
 
 export interface UrlOptions extends LoginOptions {
@@ -44,7 +45,7 @@ export async function url(options: UrlOptions): Promise<number> {
     if (address) return containerConnectionString(plan, password, `${address}:${port}`);
     return connectionString(plan, port, password, caFile);
   };
-  process.stdout.write(`${render()}\n`);
+  writeStdout(`${render()}\n`);
   return 0;
 }
 

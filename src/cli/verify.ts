@@ -3,6 +3,7 @@ import { verify as verifyCluster } from "../health/verify.ts";
 import { Connections } from "../postgres/connections.ts";
 import { appliedCluster, prepareApplied } from "../reconcile/appliedCluster.ts";
 import { findClusterRecord } from "../runtime/clusterRecord.ts";
+import { writeStdout } from "../util/output.ts";
 import { readPackageStatus } from "./packages.ts";
 
 export interface VerifyOptions {
@@ -18,6 +19,6 @@ export async function verify({ stack, json }: VerifyOptions): Promise<number> {
   const packages = await readPackageStatus(plan, { queryApt: true });
   await using connections = new Connections();
   const report = await verifyCluster(plan, applied.secrets, connections, { load: true, packages });
-  process.stdout.write(`${json ? JSON.stringify(report, null, 2) : renderReport(report)}\n`);
+  writeStdout(`${json ? JSON.stringify(report, null, 2) : renderReport(report)}\n`);
   return report.ok ? 0 : 1;
 }

@@ -3,6 +3,7 @@ import { renderView, Watch } from "../health/watch.ts";
 import { Connections } from "../postgres/connections.ts";
 import { loadRunningPlan } from "../reconcile/loadPlan.ts";
 import { prepare } from "../toolchain/prepare.ts";
+import { printable } from "../util/output.ts";
 import { interruptibly } from "../util/signals.ts";
 
 export interface WatchOptions {
@@ -26,7 +27,7 @@ export async function watch({ stack, interval, json }: WatchOptions): Promise<nu
     while (!ended.aborted) {
       const next = delay(interval * 1000, undefined, { signal: ended }).catch(() => {}); // aborted: the loop ends
       const view = await cluster.poll(Math.max(500, interval * 800));
-      const text = `${json ? JSON.stringify(view) : renderView(view)}\n`;
+      const text = printable(`${json ? JSON.stringify(view) : renderView(view)}\n`);
       const inPlace = process.stdout.isTTY && !json;
       process.stdout.write(inPlace && height > 0 ? `\x1b[${height}A\x1b[J${text}` : text);
       height = text.split("\n").length - 1;

@@ -1,6 +1,7 @@
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { shellQuote } from "../util/commandLine.ts";
+import { UserError } from "../util/userError.ts";
 import { withDeadline } from "../util/withDeadline.ts";
 import { type Container, ContainerNotRunning, type ExecResult, type Streams } from "./container.ts";
 
@@ -8,14 +9,17 @@ import { type Container, ContainerNotRunning, type ExecResult, type Streams } fr
  * A bash loop that reads pairs of request id and script, and runs the scripts concurrently. Each result is written
  * under a lock, since several may finish at once. SIGTERM ends a script but not its wrapper, whose result a caller
  * awaits.
+ *
+ * In both directions, each field ends with a NUL byte. No content can contain one: `run` refuses it in a request, and
+ * bash drops it from a script's output.
  */
 export const shellProgram = `cd /tmp
 trap '' TERM
-while IFS= read -r -d $'\\036' id && IFS= read -r -d $'\\036' script; do
+while IFS= read -r -d '' id && IFS= read -r -d '' script; do
   { trap : TERM
     said=$(eval "$script" 2>".errors-$$-$id" </dev/null); code=$?
     exec 9>>".said-$$"; flock 9
-    printf '%s\\037%s\\037%s\\037%s\\036' "$id" "$code" "$said" "$(<".errors-$$-$id")"; rm ".errors-$$-$id"; } &
+    printf '%s\\0' "$id" "$code" "$said" "$(<".errors-$$-$id")"; rm ".errors-$$-$id"; } &
 done`;
 
 interface Channel {
@@ -48,11 +52,13 @@ export class Shell {
   }
 
   /**
-   * Runs a bash script with arguments. Throws ContainerNotRunning, also if the container stops midway, or the script
-   * exceeds the container's `timeLimit`.
+   * Runs a bash script with arguments, and returns its output without the final newlines. Throws ContainerNotRunning,
+   * also if the container stops midway, or the script exceeds the container's `timeLimit`.
    */
   async run(script: string, ...args: readonly string[]): Promise<ExecResult> {
     const { container, key } = this;
+    const request = `set -- ${args.map(shellQuote).join(" ")}\n${script}`;
+    if (request.includes("\0")) throw new UserError(`${container.name}: a command cannot contain a NUL character.`);
     const channel =
       Shell.channels.get(key) ?? container.open(["bash", "-c", shellProgram]).then((streams) => this.listen(streams));
     Shell.channels.set(key, channel);
@@ -64,7 +70,7 @@ export class Shell {
     const response = new Promise<ExecResult | ContainerNotRunning>((resolve) => pending.set(id, resolve));
     const socket = input as Partial<Socket>;
     socket.ref?.();
-    input.write(`${id}\u001eset -- ${args.map(shellQuote).join(" ")}\n${script}\u001e`);
+    input.write(`${id}\0${request}\0`);
     const onTimeout = () => container.timeLimitError("a command");
     const result = await withDeadline(container.timeLimit, () => response, onTimeout).finally(() => {
       pending.delete(id);
@@ -76,12 +82,14 @@ export class Shell {
 
   private listen({ input, output }: Streams): Channel {
     const pending: Channel["pending"] = new Map();
-    let buffered = "";
+    const fields: string[] = [];
+    let unfinished = "";
     output.setEncoding("utf8").on("data", (text: string) => {
-      const records = (buffered + text).split("\u001e");
-      buffered = records.pop()!;
-      for (const record of records) {
-        const [id = "", exitCode, stdout = "", stderr = ""] = record.split("\u001f");
+      const [first, ...more] = text.split("\0");
+      fields.push(unfinished + first, ...more);
+      unfinished = fields.pop()!;
+      while (fields.length >= 4) {
+        const [id = "", exitCode, stdout = "", stderr = ""] = fields.splice(0, 4);
         pending.get(id)?.({ exitCode: Number(exitCode), stdout, stderr });
       }
     });

@@ -1,5 +1,6 @@
 import { type Container, ignoreNotRunning } from "../docker/container.ts";
 import type { Connections } from "../postgres/connections.ts";
+import { parseServerLog } from "../postgres/serverLog.ts";
 
 /**
  * A process that was killed by a signal, so that PostgreSQL restarted and every client lost its connection. Without a
@@ -54,35 +55,24 @@ export const isOutOfMemory = (crash: Crash) => isOomKill(crash) || crash.signal 
 
 /** Statements that exceeded the per-process memory limit that the image sets. `log` must have Docker's timestamps. */
 export function parseOutOfMemoryErrors(log: string): readonly Crash[] {
-  const line = /^(\S+Z) (?:\S+ \S+ \S+ )?\[(\d+)\] .{0,300}?(ERROR|FATAL|DETAIL|CONTEXT|STATEMENT): {2}(.*)$/;
-  const lines = log.split("\n").flatMap((text) => {
-    const [, at = "", pid = "", kind = "", message = ""] = line.exec(text) ?? [];
-    return pid ? [{ at, pid, kind, message }] : [];
-  });
-  return lines.flatMap(({ at, pid, kind, message }, index) => {
-    if (!/ERROR|FATAL/.test(kind) || message !== "out of memory") return [];
-    // The error's details follow under the same pid, possibly interleaved with lines of other processes.
-    const following = lines.slice(index + 1, index + 50).filter((each) => each.pid === pid);
-    const end = following.findIndex((each) => /ERROR|FATAL/.test(each.kind));
-    const details = end === -1 ? following : following.slice(0, end);
-    const statement = details.find((each) => each.kind === "STATEMENT")?.message;
-    const isApplyWorker = details.some((each) => each.kind === "CONTEXT" && /replication origin/.test(each.message));
-    const process = isApplyWorker ? "logical replication worker" : "server process";
-    return [{ at: Date.parse(at), process, ...(statement && { statement }) }];
+  return parseServerLog(log).flatMap(({ at, severity, message, context = "", statement }) => {
+    if (!/ERROR|FATAL/.test(severity) || message !== "out of memory") return [];
+    const process = /replication origin/.test(context) ? "logical replication worker" : "server process";
+    return [{ at, process, ...(statement && { statement: firstLine(statement) }) }];
   });
 }
 
 /** Processes that were terminated by a signal. `log` must have Docker's timestamps. */
 export function parseCrashes(log: string): readonly Crash[] {
-  const pattern =
-    /(\d{4}-[\d-]+T[\d:.]+Z) [^\n]*LOG: {2}([^\n]+?) \(PID \d+\) was terminated by signal (\d+)[^\n]*(?:\n[^\n]*DETAIL: {2}Failed process was running: ([^\n]*))?/g;
-  return [...log.matchAll(pattern)].map(([, at, process, signal, statement]) => ({
-    at: Date.parse(at!),
-    process: process!,
-    signal: Number(signal),
-    ...(statement && { statement }),
-  }));
+  return parseServerLog(log).flatMap(({ at, isFromClient, severity, message, detail = "" }) => {
+    const [, process, signal] = /^([^\n]+?) \(PID \d+\) was terminated by signal (\d+)/.exec(message) ?? [];
+    if (isFromClient || severity !== "LOG" || process === undefined) return [];
+    const statement = /^Failed process was running: (.*)/s.exec(detail)?.[1];
+    return [{ at, process, signal: Number(signal), ...(statement && { statement: firstLine(statement) }) }];
+  });
 }
+
+const firstLine = (text: string) => text.split("\n")[0]!;
 
 /** Whether the container's peak memory usage is below its current limit; false if unknown. */
 export async function hasMemoryHeadroom(container: Pick<Container, "exec">): Promise<boolean> {

@@ -42,16 +42,14 @@ export async function fetchInContainer(
   return result?.exitCode === 0 ? result.stdout : undefined;
 }
 
-/** Parses Prometheus's text exposition format. */
+/** Parses Prometheus's text exposition format. A label's value may have any character; only a newline ends a line. */
 export function parseMetrics(text: string): readonly Metric[] {
-  return [...text.matchAll(/^postgres_cluster_(\w+)(?:\{(.*)\})? (\S+)$/gm)].map(([, name, labels = "", value]) => ({
-    name: name!,
-    labels: Object.fromEntries(
-      [...labels.matchAll(/(\w+)="((?:[^"\\]|\\.)*)"/g)].map(([, label, escaped]) => [
-        label!,
-        escaped!.replaceAll(/\\(.)/g, (_, character) => (character === "n" ? "\n" : character)),
-      ]),
-    ),
-    value: Number(value),
-  }));
+  return text.split("\n").flatMap((line) => {
+    const [, name, labels = "", value] = /^postgres_cluster_(\w+)(?:\{(.*)\})? (\S+)$/s.exec(line) ?? [];
+    const entries = [...labels.matchAll(/(\w+)="((?:[^"\\]|\\.)*)"/g)].map(([, label, escaped]) => [
+      label!,
+      escaped!.replaceAll(/\\(.)/g, (_, character) => (character === "n" ? "\n" : character)),
+    ]);
+    return name ? { name, labels: Object.fromEntries(entries), value: Number(value) } : [];
+  });
 }

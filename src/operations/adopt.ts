@@ -23,6 +23,7 @@ import { hasStackFile, loadPlan } from "../reconcile/loadPlan.ts";
 import { findClusterRecord } from "../runtime/clusterRecord.ts";
 import { prepare } from "../toolchain/prepare.ts";
 import { commandLine } from "../util/commandLine.ts";
+import { writeStdout } from "../util/output.ts";
 import { createProgress, say } from "../util/progress.ts";
 import { privateDir } from "../util/project.ts";
 import { confirm, isInteractive } from "../util/prompt.ts";
@@ -69,7 +70,7 @@ See docs/reference/toolchain.md#recover-from-a-lost-state-or-passphrase`);
         `${stackConfigPath(stack)} differs from what was last deployed. The next \`up\` would change:\n${renderChanges(changes)}`,
       );
   }
-  process.stdout.write(
+  writeStdout(
     `Adopted ${stack}, with its passwords and its CA. To check it: ${commandLine("verify")} --stack ${stack}\n`,
   );
   return 0;

@@ -28,6 +28,7 @@ import { describeLaterAdoption } from "../pulumi/stateCopy.ts";
 import { findUnreachableProviders, removeHostsFromState } from "../pulumi/unreachableHosts.ts";
 import { prepare } from "../toolchain/prepare.ts";
 import { commandLine } from "../util/commandLine.ts";
+import { writeStdout } from "../util/output.ts";
 import { createProgress, say } from "../util/progress.ts";
 import { confirm, isInteractive } from "../util/prompt.ts";
 import { Refusal, UserError } from "../util/userError.ts";
@@ -59,7 +60,7 @@ export async function destroy({ stack, yes, deleteData, forget, rest }: DestroyO
     : await destroyResources(prepared, plan, engines, mustConfirm, rest);
   if (code !== 0) return code;
   for (const engine of engines)
-    if (await deleteAllCopies(engine, stack)) process.stdout.write("Deleted the masked copies and their base.\n");
+    if (await deleteAllCopies(engine, stack)) writeStdout("Deleted the masked copies and their base.\n");
 
   const kept = await Promise.all(engines.map((engine) => dataVolumes(plan, engine)));
   const volumes = kept
@@ -68,7 +69,7 @@ export async function destroy({ stack, yes, deleteData, forget, rest }: DestroyO
     .sort();
   if (volumes.length === 0) {
     if (deleteData) forgetData(stack);
-    process.stdout.write(`No data volume of stack ${stack} is left.\n`);
+    writeStdout(`No data volume of stack ${stack} is left.\n`);
   } else if (
     deleteData &&
     (!mustConfirm || (await confirm(`Delete the data in ${volumes.join(", ")}? This cannot be undone.`)))
@@ -77,9 +78,9 @@ export async function destroy({ stack, yes, deleteData, forget, rest }: DestroyO
     for (const [index, engine] of engines.entries())
       for (const volume of kept[index]!) await deleteDataVolume(engine, stack, volume);
     forgetData(stack);
-    process.stdout.write(`Deleted the data volumes ${volumes.join(", ")}.\n`);
+    writeStdout(`Deleted the data volumes ${volumes.join(", ")}.\n`);
   } else {
-    process.stdout.write(
+    writeStdout(
       `Kept the data volumes ${volumes.join(", ")}: a later \`up\` adopts them. To delete them: ${commandLine("destroy")} --stack ${stack} --delete-data\n`,
     );
   }
@@ -135,10 +136,10 @@ async function forgetResources(prepared: Prepared, plan: ClusterPlan, engines: r
     plan.aliveVolume,
     ...containersWithRole(plan, "arbiter").map(({ keeps }) => keeps!.volume),
   ]);
-  process.stdout.write(`Removed ${removed.join(", ") || "nothing"}, and Pulumi's state of stack ${stack}.\n`);
+  writeStdout(`Removed ${removed.join(", ") || "nothing"}, and Pulumi's state of stack ${stack}.\n`);
   const lost = await dropLostSecrets(prepared, stack);
   if (lost.length > 0) {
-    process.stdout.write(`The secrets in ${stackConfigPath(stack)} can no longer be decrypted, so they were removed. Set them again before you continue:
+    writeStdout(`The secrets in ${stackConfigPath(stack)} can no longer be decrypted, so they were removed. Set them again before you continue:
   eval "$(${commandLine("env")} --stack ${stack})"
 ${lost.map((name) => `  pulumi config set --secret ${name}\n`).join("")}`);
   }
@@ -156,7 +157,7 @@ async function destroyResources(
   const { backend } = prepared;
   if (backend.folder !== undefined && stackStateFile(backend, stack) === undefined) {
     await refuseUntrackedObjects(prepared, stack, engines, new Set());
-    process.stdout.write(`Stack ${stack} has never been created in ${backend.url}.\n`);
+    writeStdout(`Stack ${stack} has never been created in ${backend.url}.\n`);
     return 0;
   }
   await ensureStack(prepared, stack, createProgress());

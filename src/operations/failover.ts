@@ -14,6 +14,7 @@ import { readServerState } from "../observe/server.ts";
 import { Connections } from "../postgres/connections.ts";
 import { isDamaged, type Patroni } from "../postgres/patroni.ts";
 import { commandLine } from "../util/commandLine.ts";
+import { writeStderr, writeStdout } from "../util/output.ts";
 import { formatBytes } from "../util/units.ts";
 import { UserError } from "../util/userError.ts";
 import { findScope, loadPlanWithNode } from "./switchover.ts";
@@ -33,7 +34,7 @@ export async function failover({ stack, to, allowDataLoss, otherSiteNotPromoted 
   const plan = await loadPlanWithNode(stack, to);
   const promoted = hasTwoSites(plan) && (await failOverSite(plan, to, allowDataLoss ?? false, otherSiteNotPromoted));
   if (promoted) {
-    process.stdout.write(`${promoted} is now the primary. When the other site returns, it becomes the standby site.\n`);
+    writeStdout(`${promoted} is now the primary. When the other site returns, it becomes the standby site.\n`);
     return 0;
   }
   const patroni = await findScope(plan, to);
@@ -54,7 +55,7 @@ export async function failover({ stack, to, allowDataLoss, otherSiteNotPromoted 
     ({ name, lsn }) => `  ${name}: has received ${formatBytes(positions[0]!.lsn - lsn)} less`,
   );
   lines[0] = `  ${positions[0]!.name}: has received the most WAL`;
-  process.stderr.write(`${lines.join("\n")}\n`);
+  writeStderr(`${lines.join("\n")}\n`);
   warnOfOutdatedData(plan, positions, standbySite);
   if (!allowDataLoss) {
     throw new UserError(
@@ -67,7 +68,7 @@ If they are gone for good, promote ${best.name} and lose the rows that only they
   if (response?.status !== 200) {
     throw new UserError(`Patroni refuses: ${response?.body ?? `${best.name} is not responding`}`);
   }
-  process.stdout.write(`${best.name} is now the primary.\n`);
+  writeStdout(`${best.name} is now the primary.\n`);
   return 0;
 }
 
@@ -80,7 +81,7 @@ export function withoutDamaged(plan: ClusterPlan, nodes: readonly WalPosition[],
     throw new UserError(`No node can be promoted: ${reason}.\nWhat to do: ${outdatedRemedy(plan, damaged)}`);
   if (damaged.some(({ name }) => name === to))
     throw new UserError(`${to} cannot be promoted: ${reason}.\nWithout --to, this command shows the other nodes.`);
-  process.stderr.write(`Warning: ${reason}.\n`);
+  writeStderr(`Warning: ${reason}.\n`);
   return usable;
 }
 
@@ -88,10 +89,10 @@ function warnOfOutdatedData(plan: ClusterPlan, nodes: readonly WalPosition[], st
   const outdated = findOutdated(nodes).filter(mayNotLead);
   if (outdated.length === 0) return;
   const names = outdated.map(({ name }) => name);
-  process.stderr.write(`Warning: ${describeOutdated(outdated)}.\nTo lose nothing, ${checkMounts(plan, names)}.\n`);
+  writeStderr(`Warning: ${describeOutdated(outdated)}.\nTo lose nothing, ${checkMounts(plan, names)}.\n`);
   if (standbySite.length === 0) return;
   const command = `${commandLine("failover")} --stack ${plan.stack} --to ${standbySite[0]}`;
-  process.stderr.write(`The other site may have newer data: ${command}\n`);
+  writeStderr(`The other site may have newer data: ${command}\n`);
 }
 
 /** Explains why there is no failover while a node holds the leader key, which does not imply that it accepts writes. */

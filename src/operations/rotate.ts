@@ -12,6 +12,7 @@ import { checkPasswordRotation, outputsNeedVerification } from "../reconcile/pas
 import { askForArgument } from "../reconcile/programSpec.ts";
 import { prepare } from "../toolchain/prepare.ts";
 import { commandLine } from "../util/commandLine.ts";
+import { writeStderr } from "../util/output.ts";
 import { replaceFile } from "../util/replaceFile.ts";
 import { Refusal, UserError } from "../util/userError.ts";
 import { up } from "./up/up.ts";
@@ -45,13 +46,10 @@ export async function rotate(options: RotateOptions): Promise<number> {
   const file = join(prepared.project, stackConfigPath(stack));
   replaceFile(file, editStackConfig(stack, readFileSync(file, "utf8"), "rotation", next));
   const entries = Object.entries(next).map(([key, number]) => `set rotation.${key} to ${number}`);
-  process.stderr.write(
-    `${stackConfigPath(stack)}: ${entries.join(", ") || "already declares this rotation; resuming"}\n`,
-  );
+  writeStderr(`${stackConfigPath(stack)}: ${entries.join(", ") || "already declares this rotation; resuming"}\n`);
   const code = await up({ stack, yes: true });
-  if (code === 0) process.stderr.write(clientInstructions(options));
-  else if (options.passwords)
-    process.stderr.write(`The new passwords may already be in effect. ${outputsNeedVerification}\n`);
+  if (code === 0) writeStderr(clientInstructions(options));
+  else if (options.passwords) writeStderr(`The new passwords may already be in effect. ${outputsNeedVerification}\n`);
   return code;
 }
 

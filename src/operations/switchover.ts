@@ -10,6 +10,7 @@ import { type Member, Patroni } from "../postgres/patroni.ts";
 import { loadPlan } from "../reconcile/loadPlan.ts";
 import { prepare } from "../toolchain/prepare.ts";
 import { commandLine } from "../util/commandLine.ts";
+import { writeStdout } from "../util/output.ts";
 import { say } from "../util/progress.ts";
 import { untilOrTimeout } from "../util/until.ts";
 import { UserError } from "../util/userError.ts";
@@ -94,7 +95,7 @@ async function replicationError(
 }
 
 function succeed(line: string): number {
-  process.stdout.write(`${line}\n`);
+  writeStdout(`${line}\n`);
   return 0;
 }
 

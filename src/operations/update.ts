@@ -17,6 +17,7 @@ import { findLossesOnPrimaries } from "../reconcile/losses.ts";
 import { askForArgument } from "../reconcile/programSpec.ts";
 import { ensureBaseImage } from "../toolchain/baseImage.ts";
 import { prepare } from "../toolchain/prepare.ts";
+import { writeStderr } from "../util/output.ts";
 import { createProgress } from "../util/progress.ts";
 import { replaceFile } from "../util/replaceFile.ts";
 import { UserError } from "../util/userError.ts";
@@ -42,11 +43,9 @@ export async function update({ pool, ...consent }: Consent & { readonly pool?: b
   await ensureBaseImage(createProgress(), undefined, true);
   const file = join(prepared.project, stackConfigPath(stack));
   replaceFile(file, editStackValue(stack, readFileSync(file, "utf8"), "updated", today));
-  process.stderr.write(`${stackConfigPath(stack)}: set updated to ${today}\n`);
+  writeStderr(`${stackConfigPath(stack)}: set updated to ${today}\n`);
   if (hasPool && !pool) {
-    process.stderr.write(
-      "The pool is not updated, so that its clients stay connected. To update it as well, add --pool.\n",
-    );
+    writeStderr("The pool is not updated, so that its clients stay connected. To update it as well, add --pool.\n");
   }
   const allowDataLoss = consent.allowDataLoss === true || losses.length > 0;
   return rollOut(prepared, stack, { allowDataLoss, replacePool: pool === true });

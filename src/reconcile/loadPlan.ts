@@ -9,6 +9,7 @@ import { loadSpecFromFile } from "../plan/stackFile/fromFile.ts";
 import { listStacks, readStackConfig } from "../pulumi/stack.ts";
 import { type ClusterRecord, findClusterRecord, readClusterRecord } from "../runtime/clusterRecord.ts";
 import { prepare } from "../toolchain/prepare.ts";
+import { writeStderr } from "../util/output.ts";
 import { projectDir } from "../util/project.ts";
 import { UserError } from "../util/userError.ts";
 import { findSpecInState } from "./appliedCluster.ts";
@@ -48,7 +49,7 @@ export async function loadRunningPlan(stack: string): Promise<ClusterPlan> {
     await prepare({ docker: "answers", quiet: true }).catch(() => Promise.reject(error));
     const record = await findLocalRecord(stack);
     if (record === undefined) throw error;
-    process.stderr.write(
+    writeStderr(
       `${error.message}\n\n\`up\` would refuse that stack file. Using the configuration of the last \`up\`.\n`,
     );
     return record.plan;

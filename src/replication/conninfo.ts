@@ -1,5 +1,6 @@
 import { createInterface } from "node:readline/promises";
 import { Writable } from "node:stream";
+import { writeStderr } from "../util/output.ts";
 import { UserError } from "../util/userError.ts";
 
 /** Connection parameters, by libpq's keywords (PostgreSQL manual, 34.1.2). */
@@ -74,10 +75,16 @@ export function formatUrl({ user, host = "", port, dbname }: Conninfo): string {
 }
 
 /** A section of libpq's service file. The password goes into `passwordFile`, because libpq strips trailing spaces in a service file. */
-export const renderService = (name: string, { password: _, ...rest }: Conninfo, passwordFile: string): string =>
-  `[${name}]\n${Object.entries({ ...rest, passfile: passwordFile })
-    .map(([key, value]) => `${key}=${value}\n`)
-    .join("")}`;
+export function renderService(name: string, { password: _, ...rest }: Conninfo, passwordFile: string): string {
+  const lines = Object.entries({ ...rest, passfile: passwordFile }).map(([key, value]) => {
+    // The file has no quoting: the rest of such a value would become another parameter, or name another database.
+    if (!/[\n\r]/.test(value) && !(key === "dbname" && /[ \t\v\f]$/.test(value))) return `${key}=${value}\n`;
+    throw new UserError(
+      `Cannot connect with ${key} ${JSON.stringify(value)}, which has a line break or ends with a space. Rename it first.`,
+    );
+  });
+  return `[${name}]\n${lines.join("")}`;
+}
 
 export const renderPassword = (password: string): string => `*:*:*:*:${password.replaceAll(/[\\:]/g, "\\$&")}\n`;
 
@@ -102,13 +109,13 @@ export async function withPassword(conninfo: Conninfo): Promise<Conninfo> {
   const { PGPASSWORD } = process.env;
   if (PGPASSWORD !== undefined) return { ...conninfo, password: PGPASSWORD };
   if (!process.stdin.isTTY || !process.stderr.isTTY) return conninfo;
-  process.stderr.write(`Password of ${conninfo.user} (empty if it needs none): `);
+  writeStderr(`Password of ${conninfo.user} (empty if it needs none): `);
   const noEcho = new Writable({ write: (_chunk, _encoding, done) => done() });
   const readline = createInterface({ input: process.stdin, output: noEcho, terminal: true });
   readline.on("SIGINT", () => process.kill(process.pid, "SIGINT")); // in raw mode, Ctrl-C sends no signal
   try {
     const password = await readline.question("");
-    process.stderr.write("\n");
+    writeStderr("\n");
     return password ? { ...conninfo, password } : conninfo;
   } finally {
     readline.close();

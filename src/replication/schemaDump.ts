@@ -8,7 +8,7 @@ export interface DumpEntry {
   readonly text: string;
 }
 
-const header = /^--\n-- Name: (.*); Type: (.*); Schema: (.*); Owner: (.*)\n--\n\n/m;
+const header = /^--\n-- Name: ([^\n]*); Type: ([^\n]*); Schema: ([^\n]*); Owner: ([^\n]*)\n--\n\n/m;
 
 /** Lines that set up the restoring session or assign an owner, and are no part of an object's definition. */
 const ignoredLines =

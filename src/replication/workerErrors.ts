@@ -1,4 +1,5 @@
 import type { Container } from "../docker/container.ts";
+import { type LogEntry, parseServerLog } from "../postgres/serverLog.ts";
 
 /** An error of an apply worker or a table synchronization worker, parsed from the subscriber's log. */
 export interface WorkerError {
@@ -22,33 +23,18 @@ export const describeWorkerError = ({ message, detail }: WorkerError): string =>
 
 /** Extracts the errors of logical replication workers from a server log, oldest first. */
 export function parseWorkerErrors(log: string): WorkerError[] {
-  const entries: Record<string, string>[] = [];
-  let field = "";
-  for (const line of log.split("\n")) {
-    const [, key, text] =
-      /(?:^|\s)(LOG|WARNING|NOTICE|ERROR|FATAL|PANIC|DETAIL|HINT|CONTEXT|STATEMENT): {2}(.*)$/.exec(line) ?? [];
-    const current = entries.at(-1);
-    if (line.startsWith("\t") && current && field) current[field] += `\n${line.slice(1)}`;
-    else if (key === undefined || text === undefined) field = "";
-    else if (/^(DETAIL|HINT|CONTEXT|STATEMENT)$/.test(key)) {
-      if (current) current[key] = text;
-      field = key;
-    } else {
-      entries.push({ [key]: text });
-      field = key;
-    }
-  }
-  return entries.filter(isFromWorker).map(({ ERROR = "", WARNING, HINT, DETAIL, CONTEXT = "" }) => {
-    if (WARNING) return { message: WARNING, ...(HINT && { detail: HINT }) };
+  const entries = parseServerLog(log).filter(isFromWorker);
+  return entries.map(({ severity, message, hint, detail, context = "" }) => {
+    if (severity === "WARNING") return { message, ...(hint && { detail: hint }) };
     const table =
-      /for replication target relation "([^"]+)"/.exec(CONTEXT)?.[1] ??
-      /target relation "([^"]+)"/.exec(ERROR)?.[1] ??
-      /copy for table "([^"]+)"/.exec(ERROR)?.[1] ??
-      /^COPY (.+?), line \d+/m.exec(CONTEXT)?.[1];
-    const attachedPartition = /\battach\s+partition\s+((?:"[^"]+"|\w+)\.(?:"[^"]+"|\w+))\s/i.exec(CONTEXT)?.[1];
+      /for replication target relation "([^"]+)"/.exec(context)?.[1] ??
+      /target relation "([^"]+)"/.exec(message)?.[1] ??
+      /copy for table "([^"]+)"/.exec(message)?.[1] ??
+      /^COPY (.+?), line \d+/m.exec(context)?.[1];
+    const attachedPartition = /\battach\s+partition\s+((?:"[^"]+"|\w+)\.(?:"[^"]+"|\w+))\s/i.exec(context)?.[1];
     return {
-      message: ERROR.split("\n")[0]!,
-      ...(DETAIL && { detail: DETAIL }),
+      message: message.split("\n")[0]!,
+      ...(detail && { detail }),
       ...(table && { table }),
       ...(attachedPartition && { attachedPartition }),
     };
@@ -63,14 +49,15 @@ export const rowLookupFailed =
   /^could not identify an equality operator|^publisher did not send replica identity column|has neither REPLICA IDENTITY index nor PRIMARY KEY/;
 
 /** Whether a log entry comes from a replication worker. The errors of client sessions have a STATEMENT field; those of workers do not. */
-function isFromWorker({ ERROR, WARNING = "", CONTEXT = "", STATEMENT }: Record<string, string>): boolean {
-  if (outOfWorkerSlots.test(WARNING)) return true;
-  if (ERROR === undefined || STATEMENT !== undefined) return false;
+function isFromWorker({ isFromClient, severity, message, context = "", statement }: LogEntry): boolean {
+  if (isFromClient) return false;
+  if (severity === "WARNING") return outOfWorkerSlots.test(message);
+  if (severity !== "ERROR" || statement !== undefined) return false;
   return (
-    CONTEXT.includes("processing remote data for replication origin") ||
-    /^COPY .*, line \d+/m.test(CONTEXT) ||
+    context.includes("processing remote data for replication origin") ||
+    /^COPY .*, line \d+/m.test(context) ||
     /^logical replication target relation |^could not (receive data from WAL stream|start WAL streaming|start initial contents copy|fetch table|connect to the publisher|create replication slot)|^subscription ".*" could not /.test(
-      ERROR,
+      message,
     )
   );
 }

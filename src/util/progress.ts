@@ -1,3 +1,4 @@
+import { printable, writeStderr } from "./output.ts";
 import { redact } from "./redact.ts";
 /** Reports the progress of long steps on stderr: in place on a terminal, otherwise as an occasional line. */
 export interface Progress {
@@ -26,7 +27,11 @@ export function createProgress(
     stream.write(`\r${cursorUp}\x1b[J${above}${lines.join("\n")}`);
     paintedLines = lines.length;
   };
-  const print = (line: string) => (paintedLines > 0 ? paint(`${line}\n`) : stream.write(`${line}\n`));
+  const print = (line: string) => {
+    const text = `${printable(line)}\n`;
+    if (paintedLines > 0) paint(text);
+    else stream.write(text);
+  };
   return {
     note: print,
     async step(label, work) {
@@ -34,8 +39,8 @@ export function createProgress(
       const id = Symbol(label);
       let lastWrite = start;
       const showStatus = (text: string) => {
-        if (!inPlace) return stream.write(`${text}\n`);
-        running.set(id, text);
+        if (!inPlace) return print(text);
+        running.set(id, printable(text));
         paint();
       };
       const update = (detail: string) => {
@@ -102,5 +107,5 @@ export function formatDuration(milliseconds: number): string {
 
 /** Prints a line of progress to stderr, which `pulumi up` shows live. Never pass a secret. */
 export function say(line: string): void {
-  process.stderr.write(`${redact(line)}\n`);
+  writeStderr(`${redact(line)}\n`);
 }

@@ -67,10 +67,17 @@ export function remedyFor(
 const missingExtensionRemedy = ({ stack, database }: ClusterPlan): string =>
   `if an extension is missing on the subscriber, declare it in ${stackConfigPath(stack)}, \`databases: [{ name: ${database}, extensions: [its name] }]\`, and run \`up\``;
 
+const columnName = String.raw`\w+|"(?:[^"]|"")+"`;
+const duplicateKey = new RegExp(
+  String.raw`^Key \(((?:${columnName})(?:, (?:${columnName}))*)\)=\((.*)\) already exists\.?$`,
+  "s",
+);
+
 /** `table where …` for the row that a duplicate key error names. Undefined if commas in the values make them ambiguous. */
 function conflictingRow(table: string, detail: string): string | undefined {
-  const [, columnList = "", valueList = ""] = /^Key \((.+)\)=\((.*)\) already exists\.?$/s.exec(detail) ?? [];
-  const columns = columnList.split(", ");
+  // The result is run as SQL, so only plain and quoted names may pass as columns: no expression, and no part of a value.
+  const [, columnList = "", valueList = ""] = duplicateKey.exec(detail) ?? [];
+  const columns = columnList.match(new RegExp(columnName, "g")) ?? [];
   const values = columns.length === 1 ? [valueList] : valueList.split(", ");
   if (columnList === "" || columns.length !== values.length) return undefined;
   const conditions = columns.map((column, index) => `${column} = '${values[index]!.replaceAll("'", "''")}'`);

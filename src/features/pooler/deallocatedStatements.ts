@@ -3,6 +3,7 @@ import { ignoreUnreachableHost } from "../../docker/container.ts";
 import { type ClusterPlan, clientScope } from "../../model/clusterPlan.ts";
 import { type Finding, note } from "../../model/finding.ts";
 import { type Evidence, writableNodes } from "../../observe/evidence.ts";
+import { parseServerLog } from "../../postgres/serverLog.ts";
 
 // PgBouncer renames prepared statements, so a driver that runs DEALLOCATE gets an error, which aborts its transaction. PHP's PDO hides
 // the error and reports a successful commit. Only the primary's log shows what happened.
@@ -19,8 +20,12 @@ export async function findFailedDeallocate(
   const log = await containerOf(plan, primary)
     .logSince(Math.floor(Date.now() / 1000) - lookbackSeconds, 500)
     .catch(ignoreUnreachableHost);
-  const failure = /ERROR: +prepared statement "(\w+)" does not exist\n.*STATEMENT: +DEALLOCATE /g;
-  return [...(log ?? "").matchAll(failure)].at(-1)?.[1];
+  const names = parseServerLog(log ?? "").flatMap(({ message, statement }) =>
+    statement?.startsWith("DEALLOCATE ")
+      ? (/^prepared statement "(\w+)" does not exist$/.exec(message)?.[1] ?? [])
+      : [],
+  );
+  return names.at(-1);
 }
 
 /** A note rather than a fault, because `up` cannot repair a client's driver. */

@@ -72,7 +72,12 @@ function toFinding(plan: Evidence["plan"], { node, alert, metric }: Exceeded): F
     log: logsCommand(plan.stack, node),
     value: formatValue(metric.value, alert.unit),
   };
-  const fill = (text: string) => text.replaceAll(/\{(\w+)\}/g, (_, name) => values[name] ?? "?");
+  const insert = (text: string) => text.replaceAll(/\{(\w+)\}/g, (_, name) => values[name] ?? "?");
+  // The operator pastes a remedy's psql command into a shell, which must not expand a label.
+  const fill = (text: string) =>
+    text.replaceAll(/-c "([^"]*)"|\{\w+\}/g, (match, sql?: string) =>
+      sql === undefined ? insert(match) : `-c "${insert(sql).replaceAll(/["$`\\]/g, "\\$&")}"`,
+    );
   const remedy = alert.remedyFor?.(plan, metric.labels) ?? alert.remedy;
   const finding = (severity === "info" ? note : fail)(check, fill(alert.says), fill(remedy), node);
   if (alert.name !== "PostgresCommitsWait") return finding;

@@ -1,4 +1,5 @@
 import { join, relative } from "node:path";
+import { stripVTControlCharacters } from "node:util";
 import type { Client } from "pg";
 import { createCopy, type NewCopy } from "../../features/copies/createCopy.ts";
 import type { PlanWithCopies } from "../../features/copies/feature.ts";
@@ -64,7 +65,7 @@ export async function tryMigration(plan: PlanWithCopies, options: TryOptions): P
 async function runAndSample(client: Client, runner: Runner, copy: NewCopy, { timeout, signal }: TryOptions) {
   const output: string[] = [];
   const onLine = (line: string) => {
-    const shown = line.replaceAll(copy.password, "***");
+    const shown = stripVTControlCharacters(line).replaceAll(copy.password, "***");
     say(`| ${shown}`); // with the prefix, GitHub Actions takes no line for a workflow command
     if (output.push(shown.slice(0, 500)) > 20) output.shift();
   };

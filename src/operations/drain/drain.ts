@@ -10,6 +10,7 @@ import { internalRoles } from "../../model/keys/schemas.ts";
 import { Connections, ServerUnavailable } from "../../postgres/connections.ts";
 import { isServerDown } from "../../postgres/readings.ts";
 import { sendSignal } from "../../postgres/reloadFiles.ts";
+import { writeStdout } from "../../util/output.ts";
 import { createProgress, say } from "../../util/progress.ts";
 import { untilOrTimeout } from "../../util/until.ts";
 import { Refusal } from "../../util/userError.ts";
@@ -48,9 +49,7 @@ export async function drain({ stack, host: name, timeout, allowDataLoss = false 
     say("No standby remains: there is no failover, and `readOnlyPort` has no server.");
   if (containers.includes("backup") && !rest.containers.some((each) => each.name === "backup-standby"))
     say("The repository on this host gets no backups and no WAL meanwhile. The nodes keep that WAL.");
-  process.stdout.write(
-    `Host ${name} is drained, and may be switched off. Afterwards: ${undrainCommand(stack, name)}\n`,
-  );
+  writeStdout(`Host ${name} is drained, and may be switched off. Afterwards: ${undrainCommand(stack, name)}\n`);
   return 0;
 }
 

@@ -11,6 +11,7 @@ import { Patroni } from "../../postgres/patroni.ts";
 import { sendSignal } from "../../postgres/reloadFiles.ts";
 import { restartOnHost } from "../../reconcile/restartContainers.ts";
 import { commandLine, logsCommand } from "../../util/commandLine.ts";
+import { writeStdout } from "../../util/output.ts";
 import { createProgress, say } from "../../util/progress.ts";
 import { until } from "../../util/until.ts";
 import { UserError } from "../../util/userError.ts";
@@ -50,7 +51,7 @@ export async function undrain({ stack, host: name, timeout }: UndrainOptions): P
   }
   for (const { detail } of examineDeployments({ plan, containers: {}, deployments: await readDeployments(plan) }))
     say(`Warning: ${detail}. Run: ${up}`);
-  process.stdout.write(`Host ${name} is in service, and has caught up.\n`);
+  writeStdout(`Host ${name} is in service, and has caught up.\n`);
   return 0;
 }
 

@@ -78,10 +78,14 @@ export async function grantStatements(tools: ClientTools, target: Target, archiv
 }
 
 const role = String.raw`PUBLIC|"(?:[^"]|"")+"|[a-z_][\w$]*`;
-const grantPattern = new RegExp(`^((?:GRANT|REVOKE) .* (?:TO|FROM) )(${role})((?: WITH GRANT OPTION)?);$`);
+const grantPattern = new RegExp(`^((?:GRANT|REVOKE) .* (?:TO|FROM) )(${role})((?: WITH GRANT OPTION)?);$`, "s");
 const defaultPrivilegesPattern = new RegExp(
   `^(ALTER DEFAULT PRIVILEGES FOR ROLE )(${role})( .* (?:TO|FROM) )(${role})((?: WITH GRANT OPTION)?);$`,
+  "s",
 );
+
+/** In pg_restore's output: a comment, a meta-command of psql, or a statement. A quoted name may have several lines. */
+const scriptPart = /--[^\n]*|\\[^\n]*|\w(?:"[^"]*"|'[^']*'|[^"';])*;/g;
 
 /**
  * Keeps those of pg_dump's GRANT and REVOKE statements whose grantee exists on both sides; the owner needs none. Of default
@@ -89,11 +93,11 @@ const defaultPrivilegesPattern = new RegExp(
  */
 export function translateGrants(text: string, { sourceOwner, owner, others }: Roles): string[] {
   const isKnown = (name: string) => name === "PUBLIC" || others.includes(name);
-  return text.split("\n").flatMap((line) => {
-    const [, start, creator, middle, to, end] = defaultPrivilegesPattern.exec(line) ?? [];
+  return (text.match(scriptPart) ?? []).flatMap((part) => {
+    const [, start, creator, middle, to, end] = defaultPrivilegesPattern.exec(part) ?? [];
     if (creator !== undefined)
       return creator === sourceOwner && isKnown(to!) ? [`${start}${owner}${middle}${to}${end}`] : [];
-    const [, what, grantee, option] = grantPattern.exec(line) ?? [];
+    const [, what, grantee, option] = grantPattern.exec(part) ?? [];
     return grantee !== undefined && isKnown(grantee) ? [`${what}${grantee}${option}`] : [];
   });
 }

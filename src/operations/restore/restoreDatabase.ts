@@ -13,6 +13,7 @@ import { Patroni } from "../../postgres/patroni.ts";
 import { loadPlan } from "../../reconcile/loadPlan.ts";
 import { prepare } from "../../toolchain/prepare.ts";
 import { commandLine, psqlCommand } from "../../util/commandLine.ts";
+import { writeStdout } from "../../util/output.ts";
 import { createProgress, say } from "../../util/progress.ts";
 import { confirm, isInteractive } from "../../util/prompt.ts";
 import { until } from "../../util/until.ts";
@@ -75,12 +76,12 @@ export async function restoreDatabase(options: RestoreDatabaseOptions): Promise<
       `Database ${database} could not be copied:\n${failure}\n${await describeState(plan, names)}\nFix the cause and repeat the command, or restore the whole cluster as a new stack with --as NEW, and copy the database from there: ${commandLine("import")} --stack ${stack} --from URL --into NAME`,
     );
   });
-  process.stdout.write(`Database ${database} is restored. The other databases were not touched.\n`);
+  writeStdout(`Database ${database} is restored. The other databases were not touched.\n`);
   if (wasReplaced) {
     const drop = psqlCommand(primary.container.commands.psql, "postgres", [
       `drop database ${pg.escapeIdentifier(aside)}`,
     ]);
-    process.stdout.write(`Its previous contents are in the database ${aside}. When you no longer need them: ${drop}\n`);
+    writeStdout(`Its previous contents are in the database ${aside}. When you no longer need them: ${drop}\n`);
   }
   return 0;
 }

@@ -4,6 +4,7 @@ import type { ClusterPlan } from "../../model/clusterPlan.ts";
 import { renderChanges } from "../../plan/changes/review.ts";
 import { describeRefusedLosses } from "../../reconcile/losses.ts";
 import { commandLine } from "../../util/commandLine.ts";
+import { writeStderr } from "../../util/output.ts";
 import { confirm, isInteractive } from "../../util/prompt.ts";
 import { UserError } from "../../util/userError.ts";
 
@@ -19,7 +20,7 @@ export interface Consent {
 export async function confirmTakeOver(consent: Consent, plan: ClusterPlan): Promise<boolean> {
   if (!(await confirmLosses(consent, "up", await takeOverLosses(plan, consent.allowDataLoss === true)))) return false;
   if (consent.yes || !isInteractive()) return true;
-  process.stderr.write(takeOverNote(consent.stack));
+  writeStderr(takeOverNote(consent.stack));
   return askToContinue();
 }
 
@@ -34,12 +35,12 @@ export async function confirmLosses(
     const overrideCommand = `${commandLine(verb)} --stack ${stack} --allow-data-loss`;
     throw new UserError(describeRefusedLosses(list, overrideCommand));
   }
-  process.stderr.write(renderChanges({ list }));
+  writeStderr(renderChanges({ list }));
   return askToContinue();
 }
 
 export async function askToContinue(): Promise<boolean> {
   const agreed = await confirm("Continue?");
-  if (!agreed) process.stderr.write("Nothing was changed.\n");
+  if (!agreed) writeStderr("Nothing was changed.\n");
   return agreed;
 }

@@ -55,6 +55,7 @@ import { restartContainers } from "../../reconcile/restartContainers.ts";
 import { findForeignContainers } from "../../reconcile/stateMismatch.ts";
 import { readLastRecordTime } from "../../runtime/clusterRecord.ts";
 import { prepare } from "../../toolchain/prepare.ts";
+import { writeStderr, writeStdout } from "../../util/output.ts";
 import { say } from "../../util/progress.ts";
 import { projectDir } from "../../util/project.ts";
 import { isInteractive } from "../../util/prompt.ts";
@@ -207,7 +208,7 @@ async function finishWithoutPulumi(run: Run, applied: AppliedCluster): Promise<n
   const { plan, resources } = run;
   await pruneEtcdMembers(plan);
   const count = resources.filter(({ type }) => !type.startsWith("pulumi:providers:")).length; // as Pulumi counts
-  process.stdout.write(`Nothing was edited since the last \`up\`.\n\nResources:\n    ${count} unchanged\n\n`);
+  writeStdout(`Nothing was edited since the last \`up\`.\n\nResources:\n    ${count} unchanged\n\n`);
   return reconcileAndVerify(run, applied);
 }
 
@@ -232,7 +233,7 @@ async function reviewEdit(run: Run, steps: Promise<readonly PreviewStep[]>): Pro
   const text = explainUnexpectedReplacements(plan, ofEdit, await steps, resources);
   if (text) throw errorFor({ text });
   const changes = withReplacedContainers(ofEdit, plan, await replaced);
-  process.stderr.write(renderChanges(changes));
+  writeStderr(renderChanges(changes));
   const risks = result.changes ? await findRisks(readLastApplied(resources)?.plan ?? plan, changes) : [];
   for (const line of [...warnings, ...risks]) say(line);
   return result;
@@ -275,7 +276,7 @@ function listEarlySteps(run: Run, losses: readonly Change[]): readonly EarlyStep
 async function confirmAndRun(run: Run, losses: readonly Change[], steps: readonly EarlyStep[]): Promise<boolean> {
   if (steps.length === 0) return confirmLosses(run.consent, "up", losses);
   if (!run.consent.yes && isInteractive()) {
-    process.stderr.write(renderChanges({ list: losses }));
+    writeStderr(renderChanges({ list: losses }));
     for (const { text } of steps) say(text);
     if (!(await askToContinue())) return false;
   }
@@ -334,7 +335,7 @@ const pruneEtcdMembers = (plan: ClusterPlan): Promise<void> =>
 async function reconcileAndVerify(run: Run, { plan, secrets, image }: AppliedCluster): Promise<number> {
   await using connections = new Connections();
   const report = await reconcileCluster(plan, secrets, image, connections, run.mayRecreate);
-  process.stdout.write(`${renderReport(report)}\n`);
+  writeStdout(`${renderReport(report)}\n`);
   if (!report.ok && run.extraArgs.length === 0) reportPostponed(run, true);
   return report.ok ? 0 : 1;
 }
