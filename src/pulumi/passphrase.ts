@@ -31,6 +31,12 @@ export function findPassphrase(project: string, env: NodeJS.ProcessEnv): Passphr
   return { env: { PULUMI_CONFIG_PASSPHRASE_FILE: file }, source: file };
 }
 
+/** Whether Pulumi has failed because neither variable is set, and it could not prompt. */
+export const lacksPassphrase = ({ message }: Error): boolean => /passphrase must be set/.test(message);
+
+export const passphraseAdvice =
+  "set PULUMI_CONFIG_PASSPHRASE, or PULUMI_CONFIG_PASSPHRASE_FILE: a passphrase that is typed at Pulumi's prompt does not reach the cluster's program or its commands";
+
 /** Written atomically, and never over an existing file: another command may have created it first. */
 function createPassphrase(file: string): void {
   mkdirSync(dirname(file), { recursive: true, mode: 0o700 });

@@ -8,6 +8,7 @@ import { runCommand } from "../util/subprocess.ts";
 import { Unreadable, UserError } from "../util/userError.ts";
 import { stackStateFile } from "./backend.ts";
 import { releaseStaleLocks } from "./locks.ts";
+import { lacksPassphrase, passphraseAdvice } from "./passphrase.ts";
 import type { Prepared } from "./prepared.ts";
 import { capturePulumi } from "./runPulumi.ts";
 import { readEngineIdentity, recordedEngine } from "./sameEngine.ts";
@@ -59,6 +60,7 @@ export async function exportStackState(stack: string, isInline: boolean): Promis
     );
     return revealed;
   } catch (error) {
+    if (lacksPassphrase(error as Error)) throw new Unreadable("Pulumi's state cannot be decrypted", passphraseAdvice);
     const remedy = isInline
       ? "set PULUMI_BACKEND_URL and the backend's credentials in your own process, and not only in `envVars`"
       : "check the backend and its credentials";

@@ -20,6 +20,8 @@ export interface StackConfig {
   readonly text: string;
   /** The salt with which Pulumi verifies the stack's passphrase. */
   readonly encryptionSalt: string | undefined;
+  /** The URL of a key service, if that encrypts the stack's secrets instead of a passphrase. */
+  readonly secretsProvider: string | undefined;
   /** Whether the file itself contains encrypted values (`pulumi config set --secret`). */
   readonly hasSecrets: boolean;
   /** Whether the file declares `hosts`. */
@@ -39,12 +41,27 @@ export function readStackConfig(project: string, stack: string): StackConfig {
     );
   }
   // In any YAML style; other faults in the file are reported elsewhere.
-  const { contents } = parseDocument(text);
-  const salt = isMap(contents) ? contents.get("encryptionsalt") : undefined;
-  const encryptionSalt = typeof salt === "string" ? salt : undefined;
+  const encryption = readEncryption(text);
   const hasHosts = new RegExp(`^[^#\n]*\\b${projectName}:hosts\\b`, "m").test(text);
-  return { file, text, encryptionSalt, hasSecrets: /(^|[\s{])secure:/m.test(text), hasHosts };
+  return { file, text, ...encryption, hasSecrets: /(^|[\s{])secure:/m.test(text), hasHosts };
 }
+
+/** How the text of a Pulumi.STACK.yaml says that its secrets are encrypted. */
+export function readEncryption(text: string): Pick<StackConfig, "encryptionSalt" | "secretsProvider"> {
+  const { contents } = parseDocument(text);
+  const read = (key: string): unknown => (isMap(contents) ? contents.get(key) : undefined);
+  const [salt, provider] = [read("encryptionsalt"), read("secretsprovider")];
+  return {
+    encryptionSalt: typeof salt === "string" ? salt : undefined,
+    secretsProvider: typeof provider === "string" && provider.includes("://") ? provider : undefined,
+  };
+}
+
+/** Without `--secrets-provider`, Pulumi would choose its default, and delete the key of the file's secrets. */
+export const stackInitArgs = (stack: string, secretsProvider: string | undefined): string[] => [
+  ...["stack", "init", stack, "--non-interactive"],
+  ...(secretsProvider ? ["--secrets-provider", secretsProvider] : []),
+];
 
 export function describeStacks(project: string): string {
   return `Stacks in ${join(project, "configs")}: ${listStacks(project).join(", ") || "none"}.`;
@@ -62,7 +79,7 @@ export function listStacks(project: string): string[] {
  */
 export async function ensureStack(prepared: Prepared, stack: string, progress: Progress): Promise<void> {
   const { project, backend, passphrase } = prepared;
-  const { file, text, encryptionSalt, hasSecrets } = readStackConfig(project, stack);
+  const { file, text, encryptionSalt, secretsProvider, hasSecrets } = readStackConfig(project, stack);
   const stateFile = stackStateFile(backend, stack);
   if (stateFile !== undefined) {
     // Version control may have dropped the salt from the file, or brought that of another checkout; the state has it too.
@@ -72,13 +89,13 @@ export async function ensureStack(prepared: Prepared, stack: string, progress: P
   }
   if (backend.folder === undefined && (await exportStack(prepared, stack)) !== undefined) return;
   const usable = encryptionSalt !== undefined && (hasSecrets || (await passphraseMatches(passphrase, encryptionSalt)));
-  if (backend.folder !== undefined && !usable) {
+  if (backend.folder !== undefined && !usable && !secretsProvider) {
     // Another checkout's salt protects no secret in this file, so it can be replaced.
     replaceFile(file, withSalt(text, await createEncryptionSalt(passphrase)));
   }
   try {
     await progress.step(`Creating stack ${stack}`, () =>
-      capturePulumi(prepared, ["stack", "init", stack, "--non-interactive"]),
+      capturePulumi(prepared, stackInitArgs(stack, secretsProvider)),
     );
   } catch (error) {
     if (!(error instanceof CommandError)) throw error;

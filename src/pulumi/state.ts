@@ -66,9 +66,14 @@ const stateOf = (deployment: Deployment | undefined): StackState => ({
 /** Parses the output of `pulumi stack export`. With `--show-secrets`, each secret becomes its value. */
 export const parseStackState = (text: string): StackState => stateOf(JSON.parse(text, revealSecret).deployment);
 
-const secretSignature = "4dabf18193072939515e22adb298388d";
+/** The key that marks a secret, an asset or another special value in a state. */
+export const secretSignature = "4dabf18193072939515e22adb298388d";
 const revealSecret = (_: string, value: Record<string, string> | null): unknown =>
-  value?.[secretSignature] && value.plaintext ? JSON.parse(value.plaintext, revealSecret) : value;
+  value?.[secretSignature] === "1b47061264138c4ac30d75fd1eb44270" && value.plaintext
+    ? JSON.parse(value.plaintext, revealSecret)
+    : value;
+
+export const revealSecrets = <T>(value: T): T => JSON.parse(JSON.stringify(value), revealSecret);
 
 /** Whether a program's secret inputs have made values secret that the checks read. */
 export const hasSecretInputs = ({ resources }: StackState): boolean =>

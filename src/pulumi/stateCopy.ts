@@ -1,11 +1,12 @@
 import { hostname } from "node:os";
-import { containerOf, findUnreachableHosts } from "../docker/clusterContainers.ts";
-import { type Container, ignoreNotRunning, ignoreUnreachableHost } from "../docker/container.ts";
-import { type ClusterPlan, containersWithRole } from "../model/clusterPlan.ts";
+import { readHostRecords, writeHostRecord } from "../docker/hostRecord.ts";
+import type { ClusterPlan } from "../model/clusterPlan.ts";
 import { paths } from "../model/paths.ts";
 import { commandLine } from "../util/commandLine.ts";
 import { runCommand } from "../util/subprocess.ts";
 import { formatMinute } from "../util/units.ts";
+import { UserError } from "../util/userError.ts";
+import { lacksPassphrase, passphraseAdvice } from "./passphrase.ts";
 import type { RecordedResource } from "./state.ts";
 import { withoutResources } from "./unreachableHosts.ts";
 
@@ -21,28 +22,29 @@ export interface StateCopy {
 }
 
 /** An in-place restore empties this volume, except for hidden files. */
-const file = `${paths.etcd}/.pulumi-state.json`;
+const record = { file: `${paths.etcd}/.pulumi-state.json` };
 
-async function findArbiters(plan: ClusterPlan): Promise<Container[]> {
-  const unreachable = await findUnreachableHosts(plan);
-  return containersWithRole(plan, "arbiter").flatMap(({ name, host }) =>
-    unreachable.has(host) ? [] : containerOf(plan, name),
-  );
-}
-
-export async function readStateCopy(plan: ClusterPlan): Promise<StateCopy | undefined> {
-  const reads = (await findArbiters(plan)).map((each) => each.readFile(file).catch(ignoreUnreachableHost));
-  const copies: StateCopy[] = (await Promise.all(reads)).flatMap((text) => (text ? JSON.parse(text) : []));
+/** `arbiter`: the container that has this copy. Its content is not checked here: `adopt` does that. */
+export async function readStateCopy(
+  plan: ClusterPlan,
+): Promise<(StateCopy & { readonly arbiter: string }) | undefined> {
+  const copies = [...(await readHostRecords(plan, record))].map(([arbiter, text]) => ({
+    ...JSON.parse(text),
+    arbiter,
+  }));
   return copies.toSorted((a, b) => b.revision - a.revision)[0];
 }
 
 /** The stack's current resources, with their secrets. */
 export async function exportResources(stack: string, cwd = process.cwd()): Promise<readonly RecordedResource[]> {
   const args = ["stack", "export", "--show-secrets", "--non-interactive", "--stack", stack];
-  return JSON.parse(await runCommand("pulumi", args, { cwd })).deployment.resources ?? [];
+  const text = await runCommand("pulumi", args, { cwd }).catch((error) => {
+    throw lacksPassphrase(error) ? new UserError(passphraseAdvice) : error;
+  });
+  return JSON.parse(text).deployment.resources ?? [];
 }
 
-/** `name`: that of the PostgresCluster. An arbiter that is down keeps its previous copy. */
+/** `name`: that of the PostgresCluster. A host that is down keeps its previous copy. Throws if no host has taken this one. */
 export async function saveStateCopy(
   plan: ClusterPlan,
   name: string,
@@ -50,8 +52,7 @@ export async function saveStateCopy(
 ): Promise<void> {
   const cluster = state.find(({ urn }) => urn.endsWith(`postgres-cluster:index:PostgresCluster::${name}`))?.urn;
   if (!cluster) return;
-  const [arbiters, previous] = await Promise.all([findArbiters(plan), readStateCopy(plan)]);
-  const revision = (previous?.revision ?? 0) + 1;
+  const revision = ((await readStateCopy(plan))?.revision ?? 0) + 1;
   const copy: StateCopy = {
     revision,
     machine: hostname(),
@@ -59,10 +60,8 @@ export async function saveStateCopy(
     cluster,
     resources: selectCluster(state, cluster),
   };
-  const text = JSON.stringify(copy);
-  // A connection that breaks looks like the end of the input.
-  const write = `umask 077; cat > ${file}.new; [ $(wc -c < ${file}.new) = ${Buffer.byteLength(text)} ]; sync ${file}.new; mv ${file}.new ${file}; sync ${paths.etcd}`;
-  await Promise.all(arbiters.map((each) => each.run(["sh", "-ec", write], text).catch(ignoreNotRunning)));
+  if (!(await writeHostRecord(plan, record, JSON.stringify(copy))))
+    throw new UserError(`No reachable host has an arbiter of ${plan.stack} to keep the copy.`);
 }
 
 /** The URNs of a resource and its descendants. In a state, parents precede their children. */

@@ -1,11 +1,12 @@
 import { Container } from "../docker/container.ts";
-import { engineAt } from "../docker/engine.ts";
+import { currentDockerHost, engineAt } from "../docker/engine.ts";
 import { isMultiHost } from "../model/addresses.ts";
 import type { ClusterPlan } from "../model/clusterPlan.ts";
 import type { ClusterSpec } from "../model/clusterSpec.ts";
 import { labels } from "../model/labels.ts";
 import { planCluster } from "../plan/planCluster.ts";
 import { loadSpecFromFile } from "../plan/stackFile/fromFile.ts";
+import { isLocalEngine, listLocalTargets } from "../plan/untrustedSpec.ts";
 import { listStacks, readStackConfig } from "../pulumi/stack.ts";
 import { type ClusterRecord, findClusterRecord, readClusterRecord } from "../runtime/clusterRecord.ts";
 import { prepare } from "../toolchain/prepare.ts";
@@ -26,8 +27,10 @@ export const hasStackFile = (name: string): boolean => listStacks(projectDir).in
 /** The spec of a program's cluster: as last applied or, if the cluster has no record, as last declared. */
 export async function loadProgramSpec(name: string): Promise<ClusterSpec> {
   const declared = findProgramSpec(name);
-  if (declared && isMultiHost(declared))
-    return (await findClusterRecord({ plan: planCluster(declared) }))?.spec ?? declared;
+  if (declared && isMultiHost(declared)) {
+    const record = await findClusterRecord({ plan: planCluster(declared) });
+    return record && isMultiHost(record.spec) ? refuseLocalTargets(record.spec, declared) : declared;
+  }
   const onEngine = prepare({ docker: "answers", quiet: true }).then(() => findLocalRecord(name));
   // In a checkout that has not deployed the cluster, only Pulumi's state has its hosts.
   const mayBeElsewhere = !declared && listStacks(projectDir).length === 0 && !(await onEngine.catch(() => undefined));
@@ -61,8 +64,20 @@ async function findLocalRecord(stack: string): Promise<ClusterRecord | undefined
   const filters = { label: [`${labels.stack}=${stack}`, labels.node] };
   const containers = await engineAt().listContainers({ all: true, filters });
   for (const { Id, Labels } of containers) {
-    const record = Labels[labels.node]!.startsWith("arbiter") && (await readClusterRecord(new Container(Id)));
-    if (record) return record;
+    const record = Labels[labels.node]!.startsWith("arbiter") && (await readClusterRecord(stack, new Container(Id)));
+    if (!record) continue;
+    if (!isLocalEngine(currentDockerHost())) refuseLocalTargets(record.spec, findProgramSpec(stack));
+    return record;
   }
   return undefined;
+}
+
+/** Another machine's record must not direct commands to an Engine or a file of this one, unless this checkout has declared that. */
+function refuseLocalTargets(recorded: ClusterSpec, declared: ClusterSpec | undefined): ClusterSpec {
+  const known = declared ? listLocalTargets(declared) : [];
+  const target = listLocalTargets(recorded).find((each) => !known.includes(each));
+  if (target === undefined) return recorded;
+  throw new UserError(
+    `The record on the hosts of ${recorded.stack} names ${target} on this machine, which this checkout has not declared. If your program declares it, run \`pulumi up\` here first.`,
+  );
 }

@@ -1,16 +1,17 @@
 import { statSync } from "node:fs";
 import { clusterRecordCopyOf } from "../cluster/dataRecord.ts";
-import { containerOf, findUnreachableHosts } from "../docker/clusterContainers.ts";
-import { type Container, ignoreUnreachableHost } from "../docker/container.ts";
-import { Shell } from "../docker/shell.ts";
+import type { Container } from "../docker/container.ts";
+import { readHostRecords, writeHostRecord } from "../docker/hostRecord.ts";
 import type { Declared } from "../model/change.ts";
-import { type ClusterPlan, containersWithRole } from "../model/clusterPlan.ts";
+import type { ClusterPlan } from "../model/clusterPlan.ts";
 import type { ClusterSpec } from "../model/clusterSpec.ts";
 import { paths } from "../model/paths.ts";
 import { planCluster } from "../plan/planCluster.ts";
 import { specEnvironment, specFromEnvironment } from "../plan/recordedSpec.ts";
+import { describeTampering, findInvalidValue } from "../plan/untrustedSpec.ts";
 import { readJsonFile } from "../util/jsonFile.ts";
 import { replaceFile } from "../util/replaceFile.ts";
+import { UserError } from "../util/userError.ts";
 
 /**
  * The last applied spec, without secrets, stored in each arbiter's volume. It is read by commands that find no stack
@@ -23,44 +24,34 @@ export interface ClusterRecord extends Declared {
   readonly writtenAt?: number;
 }
 
-const file = "cluster.json";
+const record = { file: `${paths.etcd}/cluster.json` };
 
 export async function writeClusterRecord({ plan, spec, found }: ClusterRecord): Promise<void> {
   const text = JSON.stringify({ ...specEnvironment(spec), FOUND: found, WRITTEN_AT: `${Date.now()}` });
-  // `sync -f` includes Docker's own files of new containers and images, which Docker does not sync.
-  const write = `cd ${paths.etcd} && printf %s "$1" > new && sync new && mv new ${file} && sync -f .`;
-  const skipped = await findUnreachableHosts(plan);
-  const writes = containersWithRole(plan, "arbiter").map(async ({ name, host }) => {
-    if (skipped.has(host)) return;
-    const arbiter = containerOf(plan, name);
-    const result = await Shell.in(arbiter).run(write, text).catch(ignoreUnreachableHost);
-    if (result) arbiter.stdoutOrThrow(["printf"], result);
-  });
-  await Promise.all(writes);
+  await writeHostRecord(plan, record, text);
   replaceFile(clusterRecordCopyOf(plan.stack), text);
 }
 
 /** Undefined if the cluster does not exist, or an earlier release created it. The arbiter need not be running. */
-export async function readClusterRecord(arbiter: Container): Promise<ClusterRecord | undefined> {
-  const text = await arbiter.readFile(`${paths.etcd}/${file}`);
-  if (text === undefined) return undefined;
-  const environment = JSON.parse(text);
-  const spec = specFromEnvironment(environment);
-  return {
-    spec,
-    plan: planCluster(spec),
-    found: environment.FOUND ?? "",
-    writtenAt: Number(environment.WRITTEN_AT ?? 0),
-  };
+export async function readClusterRecord(stack: string, arbiter: Container): Promise<ClusterRecord | undefined> {
+  const text = await arbiter.readFile(record.file);
+  return text === undefined ? undefined : parseClusterRecord(stack, arbiter.name, text);
 }
 
 /** The newest record of the reachable arbiters. One that was down during the last `up` has an older one. */
 export async function findClusterRecord({ plan }: Pick<Declared, "plan">): Promise<ClusterRecord | undefined> {
-  const reads = containersWithRole(plan, "arbiter").map(({ name }) =>
-    readClusterRecord(containerOf(plan, name)).catch(ignoreUnreachableHost),
-  );
-  const records = (await Promise.all(reads)).filter((record) => record !== undefined);
+  const copies = [...(await readHostRecords(plan, record))];
+  const records = copies.map(([arbiter, text]) => parseClusterRecord(plan.stack, arbiter, text));
   return records.toSorted((a, b) => (b.writtenAt ?? 0) - (a.writtenAt ?? 0))[0];
+}
+
+function parseClusterRecord(stack: string, arbiter: string, text: string): ClusterRecord {
+  const environment = JSON.parse(text);
+  const spec = specFromEnvironment(environment);
+  const invalid = findInvalidValue(spec, stack);
+  if (invalid) throw new UserError(describeTampering(`The cluster record in ${arbiter}`, invalid));
+  const writtenAt = Number(environment.WRITTEN_AT ?? 0);
+  return { spec, plan: planCluster(spec), found: environment.FOUND ?? "", writtenAt };
 }
 
 /** When this checkout last wrote a record; undefined if it never has. */

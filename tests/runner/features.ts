@@ -43,8 +43,9 @@ export const features: Readonly<Record<string, readonly string[]>> = {
   maintenance: [
     ...src(
       "features/{clientHosts,drain,logging,backups}/**",
-      "operations/{drain,up}/**",
-      "operations/adopt.ts",
+      "operations/{adopt,drain,hostLoss,up}/**",
+      "docker/hostRecord.ts",
+      "plan/untrustedSpec.ts",
       "pulumi/stateCopy.ts",
       "image/arbiter/**",
     ),
@@ -63,7 +64,7 @@ export const features: Readonly<Record<string, readonly string[]>> = {
     ...deployment,
     "tools/offline-pulumi/**",
     "src/pulumi/**",
-    "src/operations/machines/**",
+    "src/operations/{hostLoss,machines}/**",
     "examples/hetzner/**",
   ],
   restore: [...backups, "src/operations/restore/**", "docs/how-to/restore.md"],

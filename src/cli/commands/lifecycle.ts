@@ -91,7 +91,7 @@ export function addMaintenanceCommands({ stackVerb, pulumiVerb, done, onCluster 
     "0 done; 1 an error, or refused.",
   )
     .addOption(yesOption)
-    .action(onCluster(async () => (await import("../../operations/adopt.ts")).adopt));
+    .action(onCluster(async () => (await import("../../operations/adopt/adopt.ts")).adopt));
   stackVerb(
     "rotate",
     "Rotate passwords or certificates: increments `rotation` in the stack file, and runs `up`.",

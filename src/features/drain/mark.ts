@@ -1,6 +1,6 @@
 import { containerOf, findUnreachableHosts } from "../../docker/clusterContainers.ts";
 import { ignoreNotRunning } from "../../docker/container.ts";
-import { JobContainer } from "../../docker/job.ts";
+import { RecordConflict, writeHostRecord } from "../../docker/hostRecord.ts";
 import { Shell } from "../../docker/shell.ts";
 import { findHost, isMultiHost } from "../../model/addresses.ts";
 import { type ClusterPlan, containersWithRole } from "../../model/clusterPlan.ts";
@@ -56,32 +56,19 @@ export async function readDrainMark(plan: ClusterPlan): Promise<DrainMark> {
   };
 }
 
-const conflictExitCode = 3;
-const writeScript = `exec 9< ${paths.config} && flock 9 || exit
-[ "0$(grep -oPs '"revision":\\K\\d+' ${file})" -lt "$1" ] || exit ${conflictExitCode}
-printf %s "$2" > ${file}.new && sync ${file}.new && mv ${file}.new ${file} && sync ${paths.config}`;
-
 /** Replaces `previous` on all reachable hosts. Of two commands that have read the same mark, one fails at the first host. */
 export async function writeDrainMark(
   plan: ClusterPlan,
   previous: DrainMark,
   hosts: readonly DrainedHost[],
 ): Promise<void> {
-  const unreachable = await findUnreachableHosts(plan);
-  for (const { name, host } of containersWithRole(plan, "arbiter"))
-    if (!unreachable.has(host)) await writeCopy(plan, name, { revision: previous.revision + 1, hosts });
-}
-
-async function writeCopy(plan: ClusterPlan, name: string, mark: DrainMark): Promise<void> {
-  const arbiter = containerOf(plan, name);
-  const image = (await arbiter.inspect())?.Image;
-  if (!image) return; // the `up` that creates the container writes its copy
-  const volumes = { [paths.config]: plan.configVolume };
-  await using job = await JobContainer.start({ stack: plan.stack, purpose: "drain", image, volumes }, arbiter.engine);
-  const result = await Shell.in(job.container).run(writeScript, `${mark.revision}`, JSON.stringify(mark));
-  if (result.exitCode === conflictExitCode)
-    throw new UserError("Another `drain` or `undrain` has run meanwhile. Run this command again.");
-  job.container.stdoutOrThrow(["printf"], result);
+  const mark: DrainMark = { revision: previous.revision + 1, hosts };
+  await writeHostRecord(plan, { file, readOnlyVolume: plan.configVolume }, JSON.stringify(mark), mark.revision).catch(
+    (error) => {
+      if (!(error instanceof RecordConflict)) throw error;
+      throw new UserError("Another `drain` or `undrain` has run meanwhile. Run this command again.");
+    },
+  );
 }
 
 /** For `up`: updates the copies on hosts that are new or were down, and drops the hosts that are no longer declared. */

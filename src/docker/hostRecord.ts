@@ -1,0 +1,75 @@
+import { type ClusterPlan, containersWithRole } from "../model/clusterPlan.ts";
+import { UserError } from "../util/userError.ts";
+import { containerOf, findUnreachableHosts } from "./clusterContainers.ts";
+import { type Container, ignoreUnreachableHost } from "./container.ts";
+import { JobContainer } from "./job.ts";
+
+/** A small JSON file, of which each database host has a copy. */
+export interface HostRecord {
+  /** The path in an arbiter's container. */
+  readonly file: string;
+  /** The volume of that file's folder, if the arbiter mounts it read-only. */
+  readonly readOnlyVolume?: string;
+}
+
+/** The copies on the reachable hosts, by arbiter. An arbiter need not be running. */
+export async function readHostRecords(plan: ClusterPlan, { file }: HostRecord): Promise<Map<string, string>> {
+  const reads = (await findArbiters(plan)).map(async (name) => {
+    const text = await containerOf(plan, name).readFile(file).catch(ignoreUnreachableHost);
+    return text ? [[name, text] as const] : [];
+  });
+  return new Map((await Promise.all(reads)).flat());
+}
+
+/** Another command has written the same revision of a record, or a later one. */
+export class RecordConflict extends UserError {}
+
+const conflictExitCode = 3;
+
+/**
+ * Arguments: the file, the size of the input, since a connection that breaks looks like its end, and a revision.
+ * `sync -f` includes Docker's own files of new containers and images, which Docker does not sync.
+ */
+const writeScript = `umask 077; cd "\${1%/*}"; exec 9< .; flock 9
+[ -z "$3" ] || [ "0$(grep -oPs '^{"revision":\\K\\d+' "$1")" -lt "$3" ] || exit ${conflictExitCode}
+cat > "$1.new"; [ "$(wc -c < "$1.new")" = "$2" ]; sync "$1.new"; mv "$1.new" "$1"; sync -f .`;
+
+/**
+ * Replaces the copy on each reachable host that has an arbiter, running or not, and returns whether there was one.
+ * With `revision`, it throws RecordConflict if a copy is not older. Of two concurrent writers, one fails at the first host.
+ */
+export async function writeHostRecord(
+  plan: ClusterPlan,
+  { file, readOnlyVolume }: HostRecord,
+  text: string,
+  revision?: number,
+): Promise<boolean> {
+  const command = ["bash", "-ec", writeScript, "write", file, `${Buffer.byteLength(text)}`, `${revision ?? ""}`];
+  const writeIn = async (container: Container) => {
+    const result = await container.exec(command, text);
+    if (result.exitCode === conflictExitCode) throw new RecordConflict(`${file} has changed meanwhile.`);
+    container.stdoutOrThrow([`writing ${file}`], result);
+  };
+  const write = async (arbiter: Container) => {
+    const info = await arbiter.inspect();
+    if (!info) return false; // the `up` that creates the container writes its copy
+    if (info.State.Status === "running" && !readOnlyVolume) await writeIn(arbiter);
+    else {
+      const folder = file.slice(0, file.lastIndexOf("/"));
+      const mounts = readOnlyVolume ? { volumes: { [folder]: readOnlyVolume } } : { beside: arbiter.name };
+      const options = { stack: plan.stack, purpose: "record", image: info.Image, ...mounts };
+      await using job = await JobContainer.start(options, arbiter.engine);
+      await writeIn(job.container);
+    }
+    return true;
+  };
+  const [first, ...others] = (await findArbiters(plan)).map(
+    (name) => async () => (await write(containerOf(plan, name)).catch(ignoreUnreachableHost)) ?? false,
+  );
+  return [await first?.(), ...(await Promise.all(others.map((each) => each())))].includes(true);
+}
+
+async function findArbiters(plan: ClusterPlan): Promise<string[]> {
+  const unreachable = await findUnreachableHosts(plan);
+  return containersWithRole(plan, "arbiter").flatMap(({ name, host }) => (unreachable.has(host) ? [] : name));
+}
