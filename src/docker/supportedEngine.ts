@@ -13,6 +13,8 @@ export interface SupportedEngine {
   readonly architecture: string;
   /** False if the kernel or rootless Docker provides no memory cgroup. */
   readonly limitsMemory: boolean;
+  /** Docker's `live-restore`: the Engine leaves its containers running when it stops. */
+  readonly hasLiveRestore: boolean;
 }
 
 /** Throws a UserError, which begins with `subject`, if the Engine is unsupported; the connection's error if it is unreachable. */
@@ -31,7 +33,8 @@ ${installAdvice}. If it is installed, point DOCKER_HOST (with \`hosts\`: the hos
     throw new UserError(`${subject} is Docker's snap, which is not supported: its AppArmor profile blocks containers with no-new-privileges.
 ${installAdvice}. Remove the snap first, which also removes its containers and volumes: sudo snap remove docker`);
   }
-  return { version: Version, architecture: Arch, limitsMemory: info.MemoryLimit !== false };
+  const [limitsMemory, hasLiveRestore] = [info.MemoryLimit !== false, info.LiveRestoreEnabled === true];
+  return { version: Version, architecture: Arch, limitsMemory, hasLiveRestore };
 }
 
 interface EngineInfo {
@@ -39,6 +42,7 @@ interface EngineInfo {
   readonly OperatingSystem?: string;
   readonly SecurityOptions?: readonly string[] | null;
   readonly MemoryLimit?: boolean;
+  readonly LiveRestoreEnabled?: boolean;
 }
 
 /** The snap reports its base as the operating system. Without AppArmor, it is not confined: https://launchpad.net/bugs/1908448 */
@@ -49,12 +53,17 @@ function isConfinedSnap({ DockerRootDir = "", OperatingSystem = "", SecurityOpti
 
 /** Checks the Engine of each reachable host, and returns warnings. Throws a UserError for an unsupported Engine. */
 export async function checkHosts(hosts: readonly HostSpec[]): Promise<readonly string[]> {
-  const warnings = hosts.map(async ({ name, docker }) => {
+  const warnings = hosts.map(async ({ name, docker, role }) => {
     const engine = engineAt(docker);
     if ((await findPingError(engine)) !== undefined) return [];
-    const { limitsMemory } = await checkEngine(engine, name && `The container engine of host ${name} (${docker})`);
-    if (limitsMemory) return [];
-    return `Docker${name ? ` on host ${name}` : ""} has no memory cgroup, so \`resources.memory\` is not enforced: a node can use all of the machine's memory. See "Memory limits" in docs/reference/platforms.md.`;
+    const found = await checkEngine(engine, name && `The container engine of host ${name} (${docker})`);
+    const subject = name ? `Docker on host ${name}` : "Docker";
+    const noMemoryLimit = `${subject} has no memory cgroup, so \`resources.memory\` is not enforced: a node can use all of the machine's memory. See "Memory limits" in docs/reference/platforms.md.`;
+    const noSwitchover = `${subject} has \`live-restore\` on, so a reboot there causes a failover instead of a switchover. Run \`drain\` before a reboot, or turn that option off in daemon.json.`;
+    return [
+      ...(found.limitsMemory ? [] : [noMemoryLimit]),
+      ...(found.hasLiveRestore && name && !role ? [noSwitchover] : []),
+    ];
   });
   return (await Promise.all(warnings)).flat();
 }

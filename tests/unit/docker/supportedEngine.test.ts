@@ -34,3 +34,9 @@ test("a host without a memory cgroup gets a warning, and an unreachable one is s
   const hosts = [host("a", limiting.host), host("b", lacking.host), host("c", `unix://${limiting.folder}/absent.sock`)];
   expect(await checkHosts(hosts)).toEqual([expect.stringMatching(/^Docker on host b has no memory cgroup/)]);
 });
+
+test("`live-restore` gets a warning on a database host, whose reboot would be no switchover", async () => {
+  await using engine = await MockEngine.start({ "GET /info": { LiveRestoreEnabled: true } });
+  const hosts = [host("a", engine.host), { ...host("web", engine.host), role: "client" as const }];
+  expect(await checkHosts(hosts)).toEqual([expect.stringMatching(/^Docker on host a has `live-restore` on/)]);
+});
