@@ -1,13 +1,13 @@
 import * as pulumi from "@pulumi/pulumi";
-import type { Deployment } from "../src/cluster/guard.ts";
+import { type Deployment, runGuards } from "../src/cluster/guard.ts";
 import { anyHostHasNodeContainers, findReachableEngines } from "../src/docker/clusterContainers.ts";
 import { restoreImageTags } from "../src/docker/images.ts";
 import { refuseUnavailableNetwork } from "../src/docker/network.ts";
 import { checkHosts } from "../src/docker/supportedEngine.ts";
-import { isMultiHost } from "../src/model/addresses.ts";
+import { findHost, isMultiHost } from "../src/model/addresses.ts";
 import type { Declared } from "../src/model/change.ts";
 import type { ClusterPlan } from "../src/model/clusterPlan.ts";
-import { reviewReplacements } from "../src/operations/machines/replacement.ts";
+import { machineGuard } from "../src/operations/hostLoss/guard.ts";
 import {
   checkEdit,
   checkTarget,
@@ -70,13 +70,18 @@ async function checkCluster(
     state: survey ? Promise.resolve(survey.state) : readAhead(exportStackState(qualifiedStackName(), isInline())),
     isPreview,
     allowsDataLoss: isDataLossAllowed(),
+    keptMachines: survey?.machines.flatMap(({ host, isReplaced }) => (isReplaced ? [] : host)),
     pulumi: { stack: pulumi.getStack(), prefix, inProgram },
     ...(isPreview && { forecastUpgrade }),
   };
   const applied = survey && readLastApplied(survey.state.resources, prefix);
-  const replacements = applied ? await reviewReplacements(deployment, applied.plan, survey.machines) : [];
+  const replacements = applied ? describeReplacements(applied.plan, survey) : [];
   const postponed = survey && describePostponedChecks(declared, applied, survey);
-  if (postponed) return showImpact(plan, "", [...replacements, postponed]);
+  if (postponed) {
+    const { objection } = await runGuards([machineGuard], deployment);
+    if (objection) throw errorFor({ text: `${plan.stack}: ${objection.text}` });
+    return showImpact(plan, "", [...replacements, postponed]);
+  }
   // In parallel, because exporting the state takes Pulumi's CLI most of a second.
   const [target, result] = await Promise.all([checkTarget(deployment), checkEdit(deployment)]);
   const objection = target.objection ?? result.objection;
@@ -103,6 +108,15 @@ async function checkCluster(
   const isCurrentFormat = changes !== undefined || !(await anyHostHasNodeContainers(plan));
   if (isCurrentFormat) await prepareDocker(declared);
   return { driftSummary };
+}
+
+function describeReplacements(old: ClusterPlan, { machines }: Survey): string[] {
+  const replaced = machines.filter(({ host, isReplaced }) => isReplaced && findHost(old.hosts, host));
+  return replaced.map(({ host }) => {
+    const nodes = old.nodes.filter((node) => node.host === host).map(({ name }) => name);
+    const data = `${nodes.join(", ")}: shut down cleanly, and cloned again there. If one is the primary, a standby takes over first.`;
+    return `Host ${host} gets a new machine. Connections through that host are closed. ${nodes.length > 0 ? data : "It has no node."}`;
+  });
 }
 
 async function showImpact(

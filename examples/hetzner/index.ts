@@ -3,14 +3,15 @@ import * as pulumi from "@pulumi/pulumi";
 import * as tls from "@pulumi/tls";
 import { PostgresCluster } from "postgres-cluster";
 
-// A new image replaces its server. Edit one line for each `pulumi up`.
-const images = {
-  a: "debian-13",
-  b: "debian-13",
-  c: "debian-13",
+// A new image or server type replaces its server. Edit one line for each `pulumi up`.
+const servers = {
+  a: { image: "debian-13", serverType: "cpx22" },
+  b: { image: "debian-13", serverType: "cpx22" },
+  c: { image: "debian-13", serverType: "cpx22" },
 };
 
-const login = new hcloud.SshKey("login", { publicKey: new pulumi.Config().require("sshPublicKey") });
+// The name of an ssh key that the project already has. Hetzner accepts each key only once in a project.
+const sshKey = new pulumi.Config().require("sshKey");
 
 const ipRange = "10.92.0.0/24";
 const network = new hcloud.Network("db", { ipRange });
@@ -29,7 +30,7 @@ const firewall = new hcloud.Firewall("db", {
 // No two servers share a physical machine.
 const group = new hcloud.PlacementGroup("db", { type: "spread" });
 
-function createHost(name: string, image: string) {
+function createHost(name: string, { image, serverType }: typeof servers.a) {
   // The key is created here, so that even the first login can verify the server.
   const hostKey = new tls.PrivateKey(`${name}-ssh`, { algorithm: "ECDSA", ecdsaCurve: "P256" });
   const cloudConfig = pulumi.jsonStringify({
@@ -43,14 +44,18 @@ function createHost(name: string, image: string) {
     name,
     {
       image,
-      serverType: "cpx22",
+      serverType,
       location: "nbg1",
-      sshKeys: [login.id],
+      sshKeys: [sshKey],
       firewallIds: [firewall.id.apply(Number)],
       placementGroupId: group.id.apply(Number),
       userData: pulumi.interpolate`#cloud-config\n${cloudConfig}`,
     },
-    { ignoreChanges: ["sshKeys", "userData"] }, // an edit of these would replace all servers
+    {
+      ignoreChanges: ["sshKeys", "userData"], // an edit of these would replace all servers
+      // Hetzner would resize the server in place, and cut its power. The cluster guards only a replacement.
+      replaceOnChanges: ["serverType"],
+    },
   );
   const link = new hcloud.ServerNetwork(name, { serverId: server.id.apply(Number), subnetId: subnet.id });
   return {
@@ -61,7 +66,7 @@ function createHost(name: string, image: string) {
   };
 }
 
-const hosts = Object.entries(images).map(([name, image]) => createHost(name, image));
+const hosts = Object.entries(servers).map(([name, server]) => createHost(name, server));
 
 const db = new PostgresCluster("db", {
   mode: "quorum",

@@ -59,6 +59,10 @@ export interface Deployment extends Declared {
   readonly replaced?: Promise<object>;
   /** The caller lists losses itself, and asks before it causes them. */
   readonly showsLosses?: boolean;
+  /** A restore has just replaced the data, so no host has any that is still needed. */
+  readonly isAfterRestore?: boolean;
+  /** In a program with `hosts`: the names of those whose machine Pulumi keeps. */
+  readonly keptMachines?: readonly string[] | undefined;
   /** Set under plain Pulumi. `prefix`: of the resources' names. `inProgram`: there is no stack file. */
   readonly pulumi?: {
     readonly stack: string;

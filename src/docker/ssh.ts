@@ -55,6 +55,13 @@ export function sshOptions(address: string): readonly string[] {
   return Object.entries(options).flatMap(([name, value]) => ["-o", `${name}=${value}`]);
 }
 
+/** ssh's arguments to run `command` on the machine of an Engine. */
+export function sshArgs(address: string, command: string): string[] {
+  const { username, hostname, port } = new URL(address);
+  const login = [...(username ? ["-l", decodeURIComponent(username)] : []), ...(port ? ["-p", port] : [])];
+  return [...sshOptions(address), "-T", ...login, "--", hostname, command];
+}
+
 /** The Engine's address, with its host key, from the inputs of a Docker provider. */
 export const addressOfProvider = ({ host, sshOpts }: { readonly host?: unknown; readonly sshOpts?: unknown }): string =>
   withHostKey(String(host), /KnownHostsCommand=\S+ echo \* (\S+ [\w+/=]+)/.exec(String(sshOpts))?.[1]);
@@ -96,16 +103,10 @@ export function sharedTunnel(address: string, target: string): Promise<string> {
 
 /** Throws ssh's error. Calls `onClose` when the tunnel ends. */
 async function openTunnel(address: string, target: string, onClose: () => void): Promise<string> {
-  const { username, hostname, port } = new URL(address);
+  const { hostname } = new URL(address);
   const socket = join(ensureSocketFolder(), randomBytes(8).toString("hex"));
-  const args = [
-    ...sshOptions(address),
-    ...["-T", "-o", "ExitOnForwardFailure=yes"],
-    ...(username ? ["-l", decodeURIComponent(username)] : []),
-    ...(port ? ["-p", port] : []),
-    ...["-L", `${socket}:${target}`, "--", hostname],
-    "cat", // holds the shared login open while this process lives, and exits with that login
-  ];
+  // `cat` holds the shared login open while this process lives, and exits with that login.
+  const args = ["-o", "ExitOnForwardFailure=yes", "-L", `${socket}:${target}`, ...sshArgs(address, "cat")];
   const ssh = spawn("ssh", args, { stdio: ["pipe", "ignore", "pipe"] });
   ssh.unref();
   for (const pipe of [ssh.stdin, ssh.stderr]) (pipe as Socket).unref();

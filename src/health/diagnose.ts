@@ -57,6 +57,7 @@ const outages: readonly Dependency[] = ["writes", "commits", "logins"];
 /** Outages come first. `up` comes after other remedies, because it fails as long as any fault remains. */
 function rank({ finding, consequences }: RootCause): number {
   if (finding.ok) return 5;
+  if (finding.check === "drain") return -1; // a drained host returns sooner than one that has failed
   const isOutage = [finding, ...consequences].some(({ breaks }) => breaks?.some((each) => outages.includes(each)));
   if (isOutage) return finding.repairedByUp ? 1 : 0;
   if (finding.result === "unknown") return 4;

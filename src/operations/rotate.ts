@@ -1,8 +1,11 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { refuseUnreachableHosts } from "../features/clientHosts/lockout.ts";
 import { refuseDrainedHosts } from "../features/drain/preflight.ts";
 import { verify } from "../health/verify.ts";
+import type { ClusterPlan } from "../model/clusterPlan.ts";
 import { type RotationSpec, stackConfigPath } from "../model/clusterSpec.ts";
+import { planCluster } from "../plan/planCluster.ts";
 import { editStackConfig } from "../plan/stackFile/edit.ts";
 import { loadSpecFromFile } from "../plan/stackFile/fromFile.ts";
 import { Connections } from "../postgres/connections.ts";
@@ -24,6 +27,8 @@ interface RotateOptions {
   readonly ca?: boolean;
   /** With `ca`: stop trusting the previous CA. */
   readonly finish?: boolean;
+  /** With `finish`: proceed although a host is unreachable. */
+  readonly allowLockout?: boolean;
 }
 
 /**
@@ -33,8 +38,10 @@ interface RotateOptions {
 export async function rotate(options: RotateOptions): Promise<number> {
   const { stack } = options;
   if (!hasStackFile(stack)) {
-    const { rotation } = await loadProgramSpec(stack);
+    const spec = await loadProgramSpec(stack);
+    const { rotation } = spec;
     const entries = Object.entries({ ...rotation, ...nextRotation(options, rotation, rotation) });
+    await refuseLockout(options, planCluster(spec));
     throw askForArgument(stack, `rotation: { ${entries.map((entry) => entry.join(": ")).join(", ")} }`);
   }
   const prepared = await prepare({ pulumi: true, docker: "answers", stack });
@@ -42,6 +49,7 @@ export async function rotate(options: RotateOptions): Promise<number> {
   const applied = await appliedCluster(prepared, stack);
   const next = nextRotation(options, declared, applied.spec.rotation);
   if (options.ca) await refuseDrainedHosts(applied.plan);
+  await refuseLockout(options, applied.plan);
   if (next.passwords) await refuseIfChecksFail(applied);
   const file = join(prepared.project, stackConfigPath(stack));
   replaceFile(file, editStackConfig(stack, readFileSync(file, "utf8"), "rotation", next));
@@ -51,6 +59,10 @@ export async function rotate(options: RotateOptions): Promise<number> {
   if (code === 0) writeStderr(clientInstructions(options));
   else if (options.passwords) writeStderr(`The new passwords may already be in effect. ${outputsNeedVerification}\n`);
   return code;
+}
+
+async function refuseLockout({ finish, allowLockout }: RotateOptions, plan: ClusterPlan): Promise<void> {
+  if (finish && !allowLockout) await refuseUnreachableHosts(plan, "the new CA and its certificates");
 }
 
 /** Verifies the cluster before the stack file is edited. */

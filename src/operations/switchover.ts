@@ -2,6 +2,7 @@ import { refuseLossySwitchover, switchOver } from "../cluster/nodes/switchover.t
 import { awaitSlotsForSwitchover } from "../cluster/nodes/syncedSlots.ts";
 import { acknowledgesCommit } from "../cluster/nodes/testCommit.ts";
 import { describeContainerFailure } from "../docker/logErrors.ts";
+import { refuseUnknownRoutes } from "../features/clientHosts/lockout.ts";
 import { awaitPendingSwitchover, switchSites } from "../features/sites/switchover.ts";
 import { type ClusterPlan, isClientScope } from "../model/clusterPlan.ts";
 import { hasTwoSites } from "../model/sites.ts";
@@ -21,12 +22,14 @@ export interface SwitchoverOptions {
   readonly to?: string;
   /** Proceed even if unlogged tables are emptied or replication slots are lost. */
   readonly allowDataLoss?: boolean;
+  /** Proceed even if a host that has missed an `up` cannot reach the new primary. */
+  readonly allowLockout?: boolean;
   /** Fail rather than terminate a transaction that came through the pooler. */
   readonly wait?: boolean;
 }
 
 /** Performs a planned change of the primary through Patroni, and waits until all standbys replicate from the new one. */
-export async function switchover({ stack, to, allowDataLoss, wait }: SwitchoverOptions): Promise<number> {
+export async function switchover({ stack, to, allowDataLoss, allowLockout, wait }: SwitchoverOptions): Promise<number> {
   const plan = await loadPlanWithNode(stack, to);
   if (hasTwoSites(plan)) await awaitPendingSwitchover(plan);
   const patroni = await findScope(plan, to);
@@ -47,6 +50,7 @@ export async function switchover({ stack, to, allowDataLoss, wait }: SwitchoverO
     : members
         .filter(({ name, state }) => state === "streaming" && site.scope.nodes.includes(name))
         .map(({ name }) => name);
+  if (!allowLockout) await refuseUnknownRoutes(plan, candidates);
   const missingSlots = await awaitSlotsForSwitchover(patroni, primary.name, candidates, connections, say);
   if (missingSlots && !allowDataLoss) {
     throw new UserError(

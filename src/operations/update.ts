@@ -74,7 +74,7 @@ export async function rollOut(
     // Equal images mean that there was nothing to replace.
     const canSwitchOver = patroni.siteOf(primary).scope.nodes.length > 1;
     if (canSwitchOver && (await image(primary)) !== (await image(standbys[0]!)))
-      await switchover({ stack, allowDataLoss });
+      await switchover({ stack, allowDataLoss, allowLockout: true }); // the next `up` updates every host
   }
   return up({ stack, yes: true, ...options });
 }

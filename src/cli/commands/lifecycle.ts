@@ -3,6 +3,11 @@ import { isInstalled } from "../../util/commandLine.ts";
 import { requireStack } from "../requireStack.ts";
 import { type Cli, jsonOption, positiveIntegerOption, pulumiExitCodes, yesOption } from "./builder.ts";
 
+const allowLockoutOption = new Option(
+  "--allow-lockout",
+  "accept that the applications on a host that has missed an `up` cannot connect until the next one",
+);
+
 const allowDataLossOption = new Option(
   "--allow-data-loss",
   "proceed even if unlogged tables are emptied or replication slots are lost; `up` also recreates a dropped database, empty",
@@ -61,6 +66,7 @@ export function addMaintenanceCommands({ stackVerb, pulumiVerb, done, onCluster 
   )
     .option("--to <node>", "the node to promote (default: the healthiest standby)")
     .addOption(allowDataLossOption)
+    .addOption(allowLockoutOption)
     .option("--wait", "wait up to a minute for pooled transactions to end, and change nothing if one does not")
     .action(onCluster(async () => (await import("../../operations/switchover.ts")).switchover));
   stackVerb(
@@ -80,6 +86,7 @@ export function addMaintenanceCommands({ stackVerb, pulumiVerb, done, onCluster 
     .requiredOption("--host <name>", "one of `hosts`")
     .addOption(positiveIntegerOption("--timeout <seconds>", "how long to wait for open transactions").default(60))
     .addOption(allowDataLossOption)
+    .addOption(allowLockoutOption)
     .action(onCluster(async () => (await import("../../operations/drain/drain.ts")).drain));
   stackVerb("undrain", "Put a drained host back in service.", "0 the host has caught up; 1 an error.")
     .requiredOption("--host <name>", "one of `hosts`")
@@ -101,6 +108,7 @@ export function addMaintenanceCommands({ stackVerb, pulumiVerb, done, onCluster 
     .option("--certificates", "the cluster's key and certificate; clients are not affected")
     .option("--ca", "the certificate authority; clients may trust the old or the new one until --finish")
     .option("--finish", "with --ca: stop trusting the old CA")
+    .addOption(allowLockoutOption)
     .action(onCluster(async () => (await import("../../operations/rotate.ts")).rotate));
   stackVerb(
     "update",
@@ -122,6 +130,7 @@ export function addMaintenanceCommands({ stackVerb, pulumiVerb, done, onCluster 
     .option("--abandon", "before --finish: remove the nodes with the new version")
     .option("--no-rehearsal", "with --to: skip the rehearsal on the newest backup, for example after a preview")
     .option("--allow-data-loss", "with --finish or --back: accept that a disconnected CDC client misses unread changes")
+    .addOption(allowLockoutOption)
     .action(onCluster(async () => (await import("../upgrade.ts")).upgrade));
   stackVerb(
     "sync-sequences",

@@ -21,6 +21,7 @@ import { formatBytes } from "../../util/units.ts";
 import { until } from "../../util/until.ts";
 import { UserError } from "../../util/userError.ts";
 import { describeDataVolume, readDataVolume } from "./dataVolumeState.ts";
+import { describeMisplacedMembers } from "./misplacedMembers.ts";
 import { describeOutdated, findOutdated, mayNotLead, type OutdatedNode, outdatedRemedy } from "./outdatedData.ts";
 import { describePendingPromotion } from "./promotion.ts";
 import { readRecloneAdvice } from "./reclone.ts";
@@ -252,6 +253,8 @@ async function explainStall(
   behind: readonly string[],
 ): Promise<UserError> {
   const members = await patroni.members();
+  const misplaced = describeMisplacedMembers(plan, members);
+  if (misplaced.length > 0) return new UserError(misplaced.join("\n"));
   const healthy = members?.filter((each) => isServing(each) && !behind.includes(each.name)).map(({ name }) => name);
   const failing = patroni.scope.nodes.filter((node) => !healthy?.includes(node));
   const disks = await describeFullDisks(patroni, failing);

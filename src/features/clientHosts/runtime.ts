@@ -52,8 +52,9 @@ async function findConnectionError(plan: ClusterPlan, { name, ports }: Container
   const server = `host=127.0.0.1 port=${ports[0]!.internal} sslmode=verify-full sslrootcert=${paths.ca} connect_timeout=5`;
   // With `allow`, the container refuses its own loopback address.
   const script = `psql -Xwc "" "$1 hostaddr=$(hostname -I | cut -d' ' -f1)"`;
-  const { stderr } = await Shell.in(containerOf(plan, name)).run(script, `${server} user=${plan.owner}`);
-  return stderr.includes("no password supplied") ? "" : stderr.trim().split("\n")[0]!;
+  const { exitCode, stderr } = await Shell.in(containerOf(plan, name)).run(script, `${server} user=${plan.owner}`);
+  if (stderr.includes("no password supplied")) return "";
+  return stderr.trim().split("\n")[0] || `no password was asked for, and psql ended with exit code ${exitCode}`;
 }
 
 function examineHost(evidence: Evidence, host: string, state: Reading<ClientHostState>): Finding {
@@ -66,9 +67,14 @@ function examineHost(evidence: Evidence, host: string, state: Reading<ClientHost
     return note("client-host", `its Docker Engine is unreachable: ${unreachable}`, remedy, host);
   }
   if (stopped) return fail("client-host", `not running: ${stopped.join(", ")}`, upRepairs(plan), host);
-  const outdated = deployment && !("noAnswer" in deployment) && describeOutdatedFiles(evidence, deployment);
-  if (outdated) return fail("client-host", outdated, upRepairs(plan), host);
+  if (deployment && "noAnswer" in deployment)
+    return unknown("client-host", `its files cannot be read: ${deployment.noAnswer}`, upRepairs(plan), host);
+  const outdated = deployment && describeOutdatedFiles(evidence, deployment);
   const [[container, error] = []] = errors;
+  if (outdated) {
+    const lockout = container ? `applications cannot connect to ${container}, because ` : "";
+    return fail("client-host", lockout + outdated, upRepairs(plan), host);
+  }
   if (!container) return pass("client-host", `applications can connect at 127.0.0.1:${plan.port}`, host);
   const remedy = `the host must reach the database hosts at \`internalPorts\`, from its declared \`address\`. The log has more: ${logsCommand(plan.stack, container)}`;
   const standbys = container.startsWith("pool-ro-") ? clientScope(plan).nodes.flatMap(streamingTo) : [];

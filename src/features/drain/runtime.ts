@@ -2,7 +2,7 @@ import type { RuntimeFeature } from "../../cluster/runtimeFeature.ts";
 import { withoutNodesOn } from "../../docker/clusterContainers.ts";
 import { type ClusterPlan, clientScope } from "../../model/clusterPlan.ts";
 import { breaking, fail, note } from "../../model/finding.ts";
-import { membersOf } from "../../observe/evidence.ts";
+import { declaredSettings, type Evidence, membersOf, primaryOf } from "../../observe/evidence.ts";
 import { isRunningPrimary } from "../../postgres/patroni.ts";
 import { commandLine } from "../../util/commandLine.ts";
 import { formatMinute } from "../../util/units.ts";
@@ -16,8 +16,8 @@ declare module "../../model/clusterPlan.ts" {
 }
 
 /** The part of the cluster that has to work now. Health checks apply to it in full, so a drain hides no other fault. */
-export async function withoutDrainedHosts(plan: ClusterPlan): Promise<ClusterPlan> {
-  const { hosts: drained } = await readDrainMark(plan);
+export async function withoutDrainedHosts(plan: ClusterPlan, except?: string): Promise<ClusterPlan> {
+  const drained = (await readDrainMark(plan)).hosts.filter(({ name }) => name !== except);
   if (drained.length === 0) return plan;
   const names = new Set<string | undefined>(drained.map(({ name }) => name));
   const rest = {
@@ -41,17 +41,31 @@ export const drain: RuntimeFeature = {
     return drained.map(({ name, since, containers }) => {
       const [detail, remedy] = [`the host is drained since ${formatMinute(since)}`, undrainCommand(stack, name)];
       const primary = primaries.find((each) => containers.includes(each.name));
-      return primary
-        ? breaking(
-            fail("drain", `${detail}, but ${primary.name} was started and is the primary`, remedy, name),
-            "writes",
-          )
-        : note(
-            "drain",
-            `${detail}; not in service: ${containers.join(", ")}`,
-            `after its maintenance: ${remedy}`,
-            name,
-          );
+      if (primary) {
+        const finding = fail("drain", `${detail}, but ${primary.name} was started and is the primary`, remedy, name);
+        return breaking(finding, "writes");
+      }
+      if (lacksAnotherHost(evidence))
+        return fail("drain", `${detail}, and another host has failed too`, `to bring writes back: ${remedy}`, name);
+      return note(
+        "drain",
+        `${detail}; not in service: ${containers.join(", ")}`,
+        `after its maintenance: ${remedy}`,
+        name,
+      );
     });
   },
 };
+
+/** Whether a node or an etcd member in service is down, and that leaves no primary, or one without its synchronous standbys. */
+function lacksAnotherHost(evidence: Evidence): boolean {
+  const { plan, containers } = evidence;
+  const members = plan.containers.filter(({ role }) => role === "node" || role === "arbiter");
+  if (members.every(({ name }) => containers[name]?.state === "running")) return false;
+  const scope = clientScope(plan);
+  const primary = primaryOf(evidence, scope);
+  // A primary whose Docker Engine is down still serves.
+  if (!primary) return !membersOf(evidence, scope.name).some(isRunningPrimary);
+  const { strict, standbys } = declaredSettings(scope);
+  return strict && primary.server.standbys.filter(({ name }) => scope.nodes.includes(name)).length < standbys;
+}

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
+import { findMisplacedMembers } from "../../cluster/nodes/misplacedMembers.ts";
 import { describeExtraWal, saveDataCommand } from "../../cluster/nodes/reclone.ts";
 import { containerPlanOf, containersWithRole, psqlOnPrimary, type ScopePlan, slotOf } from "../../model/clusterPlan.ts";
 import { breaking, type Finding, fail, needing, pass, reaching, streamingTo, upRepairs } from "../../model/finding.ts";
@@ -23,11 +24,19 @@ import { examineLeader, examineScheduledSwitchover } from "./leader.ts";
 export function examineCluster(evidence: Evidence, scope: ScopePlan): Finding[] {
   const primary = primaryOf(evidence, scope);
   return [
+    ...examineAddresses(evidence, scope),
     ...examineLeader(evidence, scope),
     ...examineScheduledSwitchover(evidence, scope),
     ...(primary ? [...examineStandbys(evidence, scope, primary), ...examineDurability(evidence, scope, primary)] : []),
     ...examineSettings(evidence, scope),
   ];
+}
+
+/** Leaves out a node whose container is absent or serves: then the stack file has a new address that `up` has not applied yet. */
+function examineAddresses(evidence: Evidence, scope: ScopePlan): Finding[] {
+  return findMisplacedMembers(evidence.plan, membersOf(evidence, scope.name))
+    .filter(({ name }) => !serverOf(evidence, name) && !/absent|unknown/.test(evidence.containers[name]?.state ?? ""))
+    .map(({ name, detail, remedy }) => breaking(fail("host", detail, remedy, name), ...reaching(name)));
 }
 
 /** Checks from both sides that each standby streams from the primary, on its timeline, over TLS and from its own slot. */

@@ -14,8 +14,8 @@ import { writeStdout } from "../../util/output.ts";
 import { createProgress, say } from "../../util/progress.ts";
 import { untilOrTimeout } from "../../util/until.ts";
 import { Refusal } from "../../util/userError.ts";
+import { judgeHostLoss } from "../hostLoss/rule.ts";
 import { loadPlanWithNode, switchover } from "../switchover.ts";
-import { planDrain } from "./spare.ts";
 
 interface DrainOptions {
   readonly stack: string;
@@ -23,25 +23,34 @@ interface DrainOptions {
   /** Seconds for open transactions to end. */
   readonly timeout: number;
   readonly allowDataLoss?: boolean;
+  readonly allowLockout?: boolean;
 }
 
 /** Takes a host out of service, until `undrain`. If interrupted, it can be repeated or undone. */
-export async function drain({ stack, host: name, timeout, allowDataLoss = false }: DrainOptions): Promise<number> {
+export async function drain({ stack, host: name, timeout, ...consent }: DrainOptions): Promise<number> {
   const plan = await loadPlanWithNode(stack, undefined);
   const host = requireDatabaseHost(plan, name);
   const mark = await readDrainMark(plan);
   const unreachable = await findPingError(engineOf(plan, name));
   const containers = plan.containers.filter((each) => each.host === name).map((each) => each.name);
   await using connections = new Connections();
-  if (!findHost(mark.hosts, name)) {
-    if (unreachable) throw new Refusal(`Host ${name} is unreachable: ${unreachable}`);
-    const { clientHosts, backups, ...inService } = await withoutDrainedHosts(plan);
-    const check = async () => planDrain(plan, await gather(inService, connections).evidence, name);
+  const isMarked = findHost(mark.hosts, name) !== undefined;
+  if (unreachable && !isMarked) throw new Refusal(`Host ${name} is unreachable: ${unreachable}`);
+  // Since an interrupted `drain`, another host may have failed, or this one may have become the primary's again.
+  if (!isMarked || (!unreachable && (await runsNodeOrArbiter(plan, name)))) {
+    const { clientHosts, backups, ...inService } = await withoutDrainedHosts(plan, name);
+    const check = async () => {
+      const { evidence } = gather(inService, connections);
+      const judgement = judgeHostLoss(plan, await evidence, { kind: "drain", hosts: new Map([[name, "running"]]) });
+      if (judgement.objection !== undefined) throw new Refusal(judgement.objection);
+      return judgement.successors;
+    };
     await check();
     await awaitTransactions(inService, host, connections, timeout);
-    for (const to of await check()) await switchover({ stack, to, allowDataLoss });
-    await writeDrainMark(plan, mark, [...mark.hosts, { name, address: host.address, since: Date.now(), containers }]);
+    for (const to of await check()) await switchover({ stack, to, ...consent });
   }
+  if (!isMarked)
+    await writeDrainMark(plan, mark, [...mark.hosts, { name, address: host.address, since: Date.now(), containers }]);
   const rest = await withoutDrainedHosts(plan);
   if (!unreachable)
     await createProgress().step(`Stopping ${containers.join(", ")}`, () => stopContainers(plan, host, connections));
@@ -51,6 +60,12 @@ export async function drain({ stack, host: name, timeout, allowDataLoss = false 
     say("The repository on this host gets no backups and no WAL meanwhile. The nodes keep that WAL.");
   writeStdout(`Host ${name} is drained, and may be switched off. Afterwards: ${undrainCommand(stack, name)}\n`);
   return 0;
+}
+
+async function runsNodeOrArbiter(plan: ClusterPlan, host: string): Promise<boolean> {
+  const members = plan.containers.filter((each) => each.host === host && /^(node|arbiter)$/.test(each.role));
+  const inspected = await Promise.all(members.map(({ name }) => containerOf(plan, name).inspect()));
+  return inspected.some((info) => info?.State.Running);
 }
 
 export function requireDatabaseHost(plan: ClusterPlan, name: string): HostSpec {

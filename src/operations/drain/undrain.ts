@@ -1,3 +1,4 @@
+import { describeMisplacedMembers } from "../../cluster/nodes/misplacedMembers.ts";
 import { awaitReplayed } from "../../cluster/nodes/switchover.ts";
 import { containerOf, engineOf, findPingError } from "../../docker/clusterContainers.ts";
 import { readDrainMark, writeDrainMark } from "../../features/drain/mark.ts";
@@ -77,6 +78,8 @@ The host no longer counts as drained. To repair it: ${commandLine("up")} --stack
   await until(hasEtcd, { timeout: 120_000, interval: 500, onTimeout: () => stalled(`arbiter-${host}`) });
   for (const scope of plan.scopes) {
     const patroni = new Patroni(plan, scope);
+    const [misplaced] = describeMisplacedMembers(plan, await patroni.members());
+    if (misplaced) throw new UserError(`${misplaced} The host no longer counts as drained, and its node then rejoins.`);
     const nodes = scope.nodes.filter((node) => containers.some(({ name }) => name === node));
     const explain = ([node]: readonly { readonly name: string }[]) => stalled(node?.name ?? scope.nodes[0]!);
     const primary = patroni.container(await patroni.awaitStreaming({ timeout: 120_000, nodes, explain }));

@@ -1,12 +1,14 @@
 import { drainedError, findPingError } from "../../docker/clusterContainers.ts";
 import { engineAt } from "../../docker/engine.ts";
+import { sshArgs } from "../../docker/ssh.ts";
 import { allHosts, nameOnHost, splitHostKey } from "../../model/addresses.ts";
 import type { ClusterPlan } from "../../model/clusterPlan.ts";
 import type { HostSpec } from "../../model/clusterSpec.ts";
 import { labels } from "../../model/labels.ts";
 import { type RecordedResource, resourceNameOf } from "../../pulumi/state.ts";
+import { runCommand } from "../../util/subprocess.ts";
 import { until } from "../../util/until.ts";
-import { UserError } from "../../util/userError.ts";
+import { UserError, userMessage } from "../../util/userError.ts";
 
 /** The machine behind one of a program's `hosts`. */
 export interface Machine {
@@ -52,13 +54,13 @@ async function survey(plan: ClusterPlan, host: HostSpec, options: SurveyOptions)
 const bootTimeout = "POSTGRES_CLUSTER_BOOT_TIMEOUT";
 
 /** A provider reports a machine before sshd runs there, and cloud-init installs Docker later still. */
-async function awaitMachine({ name, docker }: HostSpec, say: (line: string) => void): Promise<void> {
+async function awaitMachine({ name, docker, address }: HostSpec, say: (line: string) => void): Promise<void> {
   const seconds = Number(process.env[bootTimeout]) || 600;
   const { url, hostKey } = splitHostKey(docker!);
   const start = performance.now();
   let [reason, reportedAt] = ["", -Infinity];
   const answers = async () => {
-    const error = await findPingError(engineAt(docker));
+    const error = (await findPingError(engineAt(docker))) ?? (await findMissingAddress(docker!, address));
     if (error === undefined || error === drainedError) return true;
     const isKeyRefused = error.includes("Host key verification failed");
     if (isKeyRefused && !hostKey)
@@ -77,4 +79,16 @@ async function awaitMachine({ name, docker }: HostSpec, say: (line: string) => v
     new UserError(`Host ${name} (${url}) was not ready within ${seconds} s: ${reason}
 Check its firewall and its console, and run \`pulumi up\` again. To wait longer, set ${bootTimeout} (in seconds).`);
   await until(answers, { timeout: 1000 * seconds, interval: 1000, onTimeout });
+}
+
+/** A private network is attached while the machine boots, which then sometimes misses it. Docker may publish ports on it regardless. */
+async function findMissingAddress(docker: string, address: string): Promise<string | undefined> {
+  if (!docker.startsWith("ssh://")) return undefined;
+  return runCommand("ssh", sshArgs(docker, "cat /proc/net/fib_trie"), { timeout: 15_000 }).then(
+    (routes) =>
+      routes.includes(`-- ${address}\n`)
+        ? undefined
+        : `no network interface has its \`address\`, ${address}. If that persists, reboot the machine`,
+    userMessage,
+  );
 }

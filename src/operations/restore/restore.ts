@@ -158,7 +158,7 @@ async function restoreVersion(options: RestoreOptions, target: RecoveryTarget | 
 async function startStack(stack: string): Promise<number> {
   try {
     // The operator chose this recovery target, so declared objects that the restored data lacks, such as all slots, are recreated.
-    return await up({ stack, yes: true, recreateLost: true });
+    return await up({ stack, yes: true, isAfterRestore: true });
   } catch (error) {
     if (!(error instanceof Refusal)) throw error;
     throw new UserError(

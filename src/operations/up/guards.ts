@@ -8,7 +8,7 @@ import { siteGuards } from "../../features/sites/preflight.ts";
 import { tuningGuards } from "../../features/tuning/preflight.ts";
 import { lossGuards } from "../../reconcile/losses.ts";
 import { clusterGuards, declarationGuards } from "../../reconcile/refusals.ts";
-import { lostHostGuards } from "./lostHosts.ts";
+import { hostLossGuards } from "../hostLoss/guard.ts";
 import { previewGuards } from "./previewGuards.ts";
 import { hostGuards, stateGuards } from "./targetGuards.ts";
 
@@ -25,7 +25,7 @@ export const guards: readonly Guards[] = [
   allowListGuards,
   tuningGuards,
   loggingGuards,
-  lostHostGuards,
+  hostLossGuards,
   siteGuards,
   databaseGuards,
   clusterGuards,

@@ -72,8 +72,8 @@ import { hashInputs, isUnchanged, saveInputHash } from "./unchanged.ts";
 export interface UpOptions extends Consent {
   /** Further arguments for Pulumi. */
   readonly rest?: readonly string[];
-  /** Creates declared objects again that were lost, without allowing the other losses that `allowDataLoss` does. */
-  readonly recreateLost?: boolean;
+  /** Creates declared objects again that the restored data lacks, without allowing the other losses that `allowDataLoss` does. */
+  readonly isAfterRestore?: boolean;
   /** Replaces the pooler's container too, even if only its packages are older. */
   readonly replacePool?: boolean;
 }
@@ -101,6 +101,7 @@ interface Run extends Declared {
   readonly consent: Consent;
   readonly prepared: Prepared;
   readonly engines: readonly Docker[];
+  readonly isAfterRestore: boolean;
   readonly mayRecreate: boolean;
   readonly variables: ProgramVariables;
   /** Arguments for Pulumi: the caller's, and those that are needed after an interrupted run. */
@@ -120,9 +121,9 @@ interface Run extends Declared {
 }
 
 /** Loads the stack file, sets up the toolchain, checks the target, and cleans up after an interrupted run. */
-async function prepareRun({ rest = [], recreateLost, replacePool, ...consent }: UpOptions): Promise<Run> {
+async function prepareRun({ rest = [], isAfterRestore = false, replacePool, ...consent }: UpOptions): Promise<Run> {
   const { stack } = consent;
-  const mayRecreate = Boolean(recreateLost || consent.allowDataLoss || isDataLossAllowed());
+  const mayRecreate = Boolean(isAfterRestore || consent.allowDataLoss || isDataLossAllowed());
   const variables = { ...(mayRecreate && { [allowDataLoss]: "1" }), ...(replacePool && { [renewPool]: "yes" }) };
   const spec = await loadSpecFromFile(projectDir, stack);
   const plan = planCluster(spec);
@@ -140,7 +141,7 @@ async function prepareRun({ rest = [], recreateLost, replacePool, ...consent }: 
   const { resources } = await readStackState(prepared, stack);
   const removedHosts = await findLostHosts(plan, unreachable);
   const skippedHosts = unreachable.filter((host) => !removedHosts.includes(host));
-  const request = { stack, spec, plan, consent, mayRecreate, variables, extraArgs: rest };
+  const request = { stack, spec, plan, consent, isAfterRestore, mayRecreate, variables, extraArgs: rest };
   const found = { drained, engines, recoveryArgs, foreignContainers, skippedHosts, removedHosts, resources };
   return { ...request, ...found, prepared, confirmed: Boolean(consent.yes) };
 }
@@ -223,9 +224,9 @@ async function previewSteps(run: Run): Promise<readonly PreviewStep[]> {
 
 /** Runs the guards of the edit in place of the Pulumi program, which can't ask about losses, and prints its impact. */
 async function reviewEdit(run: Run, steps: Promise<readonly PreviewStep[]>): Promise<PreflightResult> {
-  const { plan, resources } = run;
+  const { plan, resources, isAfterRestore } = run;
   const replaced = readAhead(steps.then(replacedContainers));
-  const result = await checkEdit({ ...deploymentOf(run, { resources, pending: [] }), replaced });
+  const result = await checkEdit({ ...deploymentOf(run, { resources, pending: [] }), replaced, isAfterRestore });
   await Promise.allSettled([steps]); // Pulumi must have ended before this process does
   const { objection, warnings } = result;
   if (objection) throw errorFor(objection);
@@ -253,7 +254,7 @@ function listEarlySteps(run: Run, losses: readonly Change[]): readonly EarlyStep
   if (removed) {
     steps.push({
       text: `A switchover from ${removed} comes first. The data that it loses cannot be brought back.`,
-      run: () => switchover({ stack, allowDataLoss: true }),
+      run: () => switchover({ stack, allowDataLoss: true, allowLockout: true }),
     });
   }
   if (removedHosts.length > 0) {

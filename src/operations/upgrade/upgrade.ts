@@ -1,6 +1,7 @@
 import { dataVolumes } from "../../cluster/nodes/volumes.ts";
 import { containerOf, findReachableEngines } from "../../docker/clusterContainers.ts";
 import { describeError } from "../../docker/describeError.ts";
+import { refuseUnknownRoutes, refuseUnreachableHosts } from "../../features/clientHosts/lockout.ts";
 import { refuseDrainedHosts } from "../../features/drain/preflight.ts";
 import { upgradeCommand } from "../../features/upgrade/sides.ts";
 import { repositoryContainers } from "../../model/clusterPlan.ts";
@@ -29,6 +30,8 @@ export interface UpgradeOptions {
   readonly rehearsal?: boolean;
   /** Whether a disconnected CDC client may lose the unread changes in its slot. */
   readonly allowDataLoss?: boolean;
+  /** Cut over even if a host may not know the nodes that take the writes. */
+  readonly allowLockout?: boolean;
 }
 
 /**
@@ -118,9 +121,16 @@ async function replicate(stack: string): Promise<number> {
 }
 
 /** Moves the writes to the other version, and reverses replication. A rollback is the same cutover in the other direction. */
-async function cutOver({ stack, allowDataLoss = false }: UpgradeOptions): Promise<void> {
+async function cutOver({ stack, allowDataLoss = false, allowLockout }: UpgradeOptions): Promise<void> {
   const { plan, text, current, other } = readStack(stack);
   specFromText(stack, withVersion(stack, text, other!)); // throws if that version lacks a declared parameter
+  if (!allowLockout) {
+    if (other! > current) await refuseUnreachableHosts(plan, "the addresses of the new nodes");
+    await refuseUnknownRoutes(
+      plan,
+      plan.scopes.flatMap(({ follows, nodes }) => (follows ? nodes : [])),
+    );
+  }
   const [outcome] = await Promise.allSettled([
     withPairs(plan, (pairs) => verifyAndCutOver(pairs, allowDataLoss, createProgress())),
   ]);

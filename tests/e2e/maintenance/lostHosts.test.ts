@@ -109,7 +109,6 @@ test("two of three hosts are lost for good: the printed commands and `up` rebuil
   declare(Object.fromEntries(machines.map(([name, number]) => [name, name === survivor ? number : spare.pop()!])));
   const { stderr } = await cluster.try("up", "--yes");
   expect(stderr).toContain("etcd has lost its quorum");
-  await cluster.paste(/^ {2}(docker .*)$/m.exec(stderr)![1]!);
-  await cluster.up();
+  for (const [, command] of stderr.matchAll(/^ {2}((?:docker|npm run up) .*)$/gm)) await cluster.paste(command!);
   expect(await sql("select count(*)::int from t")).toEqual([{ count: 2 }]);
 });

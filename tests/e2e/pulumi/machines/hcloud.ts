@@ -9,7 +9,6 @@ class Inert extends command.local.Command {
   }
 }
 
-export class SshKey extends Inert {}
 export class Network extends Inert {}
 export class Firewall extends Inert {}
 export class PlacementGroup extends Inert {}
@@ -31,14 +30,15 @@ export class Server {
 
   constructor(
     name: string,
-    { image, userData }: { image: string; userData: string },
-    options: pulumi.CustomResourceOptions,
+    { image, serverType, userData }: { image: string; serverType: string; userData: string },
+    { replaceOnChanges, ...options }: pulumi.CustomResourceOptions,
   ) {
     const args = {
       create: `${request} --data-binary "$USER_DATA" http://cloud/`,
       delete: `${request} -X DELETE http://cloud/$PULUMI_COMMAND_STDOUT`,
       environment: { USER_DATA: userData },
-      triggers: [image],
+      // By itself, the provider changes a server's type in place.
+      triggers: [image, replaceOnChanges?.includes("serverType") ? serverType : "any"],
     };
     const { stdout } = new command.local.Command(`server-${name}`, args, { ...options, ignoreChanges: [] });
     this.id = pulumi.unsecret(stdout);

@@ -32,7 +32,9 @@ const command = (verb: string, options = "") => `npx postgres-cluster ${verb} --
 const sql = async (statement: string) =>
   (await run(command("psql", `-- -Atqc '${statement}'`))).trim().split("\n").at(-1);
 const edit = (from: string, to: string) => folder.edit("app/index.ts", [from, to]);
-const setImage = (hosts: string, image: string) => run(`sed -i -E 's/^(  [${hosts}]): .*/\\1: "${image}",/' index.ts`);
+const set = (hosts: string, key: string, value: string) =>
+  run(`sed -i -E '/^  [${hosts}]: /s/${key}: "[^"]*"/${key}: "${value}"/' index.ts`);
+const setImage = (hosts: string, image: string) => set(hosts, "image", image);
 const secret = "203.0.113.77";
 
 beforeAll(async () => {
@@ -54,7 +56,7 @@ test("the example has the types of @pulumi/hcloud, and runs under Pulumi's mocks
         return { id: "1", state: { ...inputs, ip, ipv4Address: ip, publicKeyOpenssh: "ssh-ed25519 AAAAx", result: "mocked" } };
       }
       await runtime.setMocks({ newResource, call: () => ({}) }, "app", "dev");
-      runtime.setConfig("app:sshPublicKey", "any");
+      runtime.setConfig("app:sshKey", "any");
       (await import("./index.ts")).connectionString.apply(console.log);`,
   });
   expect(await run("node mocked.mjs")).toMatch(/registered quorum.*app:mocked@10.92.0.97:5440,10.92.0.98/s);
@@ -68,7 +70,7 @@ test("the first preview lists every resource; one `up` creates them; the next pr
   const dependent = `new local.Command("app", { create: "test -e .postgres-cluster/${name}-db/ca.crt" }, { dependsOn: db });`;
   edit("export const", `import { local } from "@pulumi/command";\n${dependent}\nexport const`);
   edit("subnet.ipRange]", `subnet.ipRange, pulumi.secret("${secret}")]`);
-  await run(`npm uninstall --no-audit @pulumi/hcloud; pulumi stack init ${name}; pulumi config set sshPublicKey any`);
+  await run(`npm uninstall --no-audit @pulumi/hcloud; pulumi stack init ${name}; pulumi config set sshKey any`);
   const preview = await run("pulumi preview --diff");
   expect(preview).toMatch(/Not known yet: hosts\[0\].address.*These checks wait/s);
   const update = await run(up);
@@ -98,16 +100,17 @@ test("a machine that is not ready postpones a preview's checks, and ends an upda
   await expect(survey({ docker })).rejects.toThrow("Set its `hostKey`");
   await expect(survey({ docker, hostKey: other.hostKey })).rejects.toThrow("within 2 s: it presents another key");
   await expect(survey({ docker: `${docker}/run/none.sock`, hostKey })).rejects.toThrow("Docker is not running");
+  await expect(survey({ docker, hostKey })).rejects.toThrow("no network interface has its `address`, 10.92.0.9");
   expect(say).toHaveBeenCalledWith(expect.stringContaining("Waiting for host a"));
   expect(await survey({ docker: `${docker}:23` }, "postpone")).toMatchObject([{ generation: undefined }]);
 });
 
-test("a preview refuses to replace all machines, or the one with the only backups", async () => {
-  await setImage("abc", "next");
+test("a preview refuses to resize all machines, or the one with the only backups", async () => {
+  await set("abc", "serverType", "cpx32");
   expect(await refusal("pulumi preview")).toContain("would replace the machines of all nodes (a, b, c)");
-  await setImage("ab", "debian-13");
+  await set("ab", "serverType", "cpx22");
   expect(await refusal("pulumi preview")).toContain("has the only backups");
-  await setImage("c", "debian-13");
+  await set("c", "serverType", "cpx22");
 });
 
 /** Stops the containers on a host that match `names`, asks for a new machine for that host, and undoes both. Returns the refusal. */
@@ -127,9 +130,7 @@ async function refusalWhileStopped(host: string, names: RegExp): Promise<string>
 
 test("a machine that only this checkout cannot reach does not count as lost, even if its etcd is down too", async () => {
   for (const names of [/sshd/, /sshd|arbiter/])
-    expect(await refusalWhileStopped("b", names)).toContain(
-      "host b would get a new machine, but may still be in service",
-    );
+    expect(await refusalWhileStopped("b", names)).toContain("Host b may still be in service");
 });
 
 test("a machine that is down is not replaced if it has the only backups", async () => {
@@ -150,7 +151,7 @@ test("the primary's machine is replaced, and the backups move to a bucket from o
 });
 
 test("a machine that is deleted before its replacement is released first, and its successor may have its address", async () => {
-  edit("{ ignoreChanges:", "{ deleteBeforeReplace: true, ignoreChanges:");
+  edit("ignoreChanges:", "deleteBeforeReplace: true, ignoreChanges:");
   await setImage("a", "last");
   expect(await run(up)).toContain("replication works");
   expect(cloud.leftovers).toEqual([[], []]);
