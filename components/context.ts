@@ -1,15 +1,8 @@
 import type * as command from "@pulumi/command";
-import type * as docker from "@pulumi/docker";
-import * as pulumi from "@pulumi/pulumi";
-import { withDockerHost } from "../src/docker/engine.ts";
-import { allHosts, isMultiHost } from "../src/model/addresses.ts";
+import type * as pulumi from "@pulumi/pulumi";
 import type { ClusterPlan } from "../src/model/clusterPlan.ts";
-import { planCluster } from "../src/plan/planCluster.ts";
+import type { HostSpec } from "../src/model/clusterSpec.ts";
 import type { Declaration } from "./declaration.ts";
-import { recordEngine, refuseEngineMismatch } from "./dockerEngine.ts";
-import { createHost, type Host } from "./hosts.ts";
-import { runPreflight } from "./preflight.ts";
-import { abort } from "./runtime.ts";
 
 /** What every step of `PostgresCluster` knows about the cluster. */
 export interface ClusterContext extends Pick<Declaration, "spec" | "secrets" | "prefix" | "survey"> {
@@ -33,36 +26,16 @@ export interface ClusterContext extends Pick<Declaration, "spec" | "secrets" | "
   readonly dockerHost: pulumi.Output<string | undefined>;
 }
 
-/** Runs the preflight checks and records the Docker Engine. `provider`: the program's own Docker provider, if any. */
-export function createContext(
-  parent: pulumi.Resource,
-  { spec, secrets, survey, ...identity }: Declaration,
-  provider: docker.Provider | undefined,
-): ClusterContext {
-  const plan = planCluster(spec);
-  const providerEnvironment = provider ? { DOCKER_HOST: provider.host.apply((host) => host ?? "") } : {};
-  const check = async () => {
-    if (!isMultiHost(spec)) await refuseEngineMismatch(provider).catch(abort);
-    return runPreflight({ spec, plan }, identity, survey);
-  };
-  const providerHost = pulumi.output(isMultiHost(spec) ? undefined : providerEnvironment.DOCKER_HOST);
-  const preflight = providerHost.apply((host) => withDockerHost(host, check));
-  const driftSummary = preflight.apply((result) => result.driftSummary);
-  const base = {
-    parent,
-    childOptions: { parent, protect: false } as const,
-    spec,
-    plan,
-    secrets,
-    survey,
-    prefix: identity.prefix,
-    driftSummary,
-    previewLines: preflight.apply((result) => result.previewLines ?? []),
-    providerEnvironment,
-    dockerHost: driftSummary.apply(() =>
-      pulumi.output(providerEnvironment.DOCKER_HOST).apply((host) => host || undefined),
-    ),
-  };
-  const context = { ...base, engineRecord: isMultiHost(spec) ? undefined : recordEngine(base) };
-  return { ...context, hosts: allHosts(spec).map((host) => createHost(context, host)) };
+/** One Docker host. A cluster that declares no `hosts` has a single one, without a name. */
+export interface Host extends HostSpec {
+  /** For Docker resources on this host. */
+  readonly options: pulumi.CustomResourceOptions;
+  /** For hooks that work on this host. */
+  readonly environment: { readonly DOCKER_HOST?: pulumi.Input<string> };
+  /** The address of the host's Engine, as in DOCKER_HOST; undefined for the default Engine. */
+  readonly dockerHost: pulumi.Output<string | undefined>;
+  /** In a preview: the machine does not exist yet, or will be replaced. */
+  readonly isPending: boolean;
+  /** Names a resource that exists once per host: `files`, `files-a`. */
+  resourceName(base: string): string;
 }

@@ -1,12 +1,14 @@
 import * as pulumi from "@pulumi/pulumi";
 import type { ClusterPlan } from "../src/model/clusterPlan.ts";
 import type { ClusterSpec } from "../src/model/clusterSpec.ts";
+import type { Machine } from "../src/operations/machines/survey.ts";
 import { secretKeys } from "../src/plan/stackFile/keys.ts";
 import { type RawStack, validateSpec } from "../src/plan/stackFile/validate.ts";
 import type { ProgramCluster } from "../src/pulumi/renamedStack.ts";
+import type { StackState } from "../src/pulumi/state.ts";
 import { UserError } from "../src/util/userError.ts";
 import type { ClusterArgs } from "./args.ts";
-import type { Survey } from "./machines.ts";
+import type { Inputs } from "./inputs.ts";
 
 /** The arguments for a stack file's cluster, as `loadSpec` reads it. */
 export interface SpecArgs {
@@ -30,6 +32,14 @@ export interface Declaration extends Identity {
   readonly secrets: Readonly<Record<string, pulumi.Output<string>>>;
   /** Only in a program, for a cluster with `hosts` or with outputs. */
   readonly survey?: Survey | undefined;
+}
+
+/** What is known of a program's cluster once its inputs are resolved. */
+export interface Survey {
+  readonly state: StackState;
+  readonly unknown: Inputs<ClusterArgs>["unknown"];
+  /** `sources`: the outputs that give the machine's addresses. */
+  readonly machines: readonly (Machine & { readonly sources: readonly pulumi.Output<unknown>[] })[];
 }
 
 /** The clusters declared so far, by stack resource: one process may run many programs. */

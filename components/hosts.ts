@@ -6,23 +6,9 @@ import { sshOptions } from "../src/docker/ssh.ts";
 import { nameOnHost, splitHostKey } from "../src/model/addresses.ts";
 import type { ContainerPlan } from "../src/model/clusterPlan.ts";
 import type { HostSpec } from "../src/model/clusterSpec.ts";
-import type { ClusterContext } from "./context.ts";
+import type { ClusterContext, Host } from "./context.ts";
 import { unknownOutput } from "./inputs.ts";
 import { createReleaseHook, releasedBy } from "./machines.ts";
-
-/** One Docker host. A cluster that declares no `hosts` has a single one, without a name. */
-export interface Host extends HostSpec {
-  /** For Docker resources on this host. */
-  readonly options: pulumi.CustomResourceOptions;
-  /** For hooks that work on this host. */
-  readonly environment: { readonly DOCKER_HOST?: pulumi.Input<string> };
-  /** The address of the host's Engine, as in DOCKER_HOST; undefined for the default Engine. */
-  readonly dockerHost: pulumi.Output<string | undefined>;
-  /** In a preview: the machine does not exist yet, or will be replaced. */
-  readonly isPending: boolean;
-  /** Names a resource that exists once per host: `files`, `files-a`. */
-  resourceName(base: string): string;
-}
 
 export type PerHost<T> = ReadonlyMap<Host, T>;
 

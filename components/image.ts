@@ -10,9 +10,9 @@ import type { ContainerPlan } from "../src/model/clusterPlan.ts";
 import type { ClusterSpec } from "../src/model/clusterSpec.ts";
 import { otherVersionOf, versionOf } from "../src/model/postgres/versions.ts";
 import { renewPool } from "../src/pulumi/programVariables.ts";
-import type { ClusterContext } from "./context.ts";
+import type { ClusterContext, Host } from "./context.ts";
 import { runHook } from "./hook.ts";
-import { type Host, type PerHost, unreachableFlag } from "./hosts.ts";
+import { type PerHost, unreachableFlag } from "./hosts.ts";
 import { abort } from "./runtime.ts";
 
 /** The images on one host. Their names are the same on every host. */

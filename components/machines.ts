@@ -2,24 +2,15 @@ import type * as command from "@pulumi/command";
 import * as pulumi from "@pulumi/pulumi";
 import { isMultiHost } from "../src/model/addresses.ts";
 import type { HostSpec } from "../src/model/clusterSpec.ts";
-import { type Machine, surveyMachines } from "../src/operations/machines/survey.ts";
+import { surveyMachines } from "../src/operations/machines/survey.ts";
 import { planCluster } from "../src/plan/planCluster.ts";
 import { exportStackState } from "../src/pulumi/recover.ts";
-import type { StackState } from "../src/pulumi/state.ts";
 import type { ClusterArgs } from "./args.ts";
 import type { ClusterContext } from "./context.ts";
-import type { Declaration } from "./declaration.ts";
+import type { Declaration, Survey } from "./declaration.ts";
 import { runHook, taskCommand } from "./hook.ts";
 import { type Inputs, unknownOutput } from "./inputs.ts";
 import { isInline, log, qualifiedStackName } from "./runtime.ts";
-
-/** What is known of a program's cluster once its inputs are resolved. */
-export interface Survey {
-  readonly state: StackState;
-  readonly unknown: Inputs<ClusterArgs>["unknown"];
-  /** `sources`: the outputs that give the machine's addresses. */
-  readonly machines: readonly (Machine & { readonly sources: readonly pulumi.Output<unknown>[] })[];
-}
 
 /** In an update, waits for new machines. `hasDependencies`: the cluster has the option `dependsOn`. */
 export async function surveyProgram(

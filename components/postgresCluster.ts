@@ -6,7 +6,7 @@ import { loadSpec } from "../src/plan/stackFile/fromPulumi.ts";
 import { UserError } from "../src/util/userError.ts";
 import type { ClusterArgs } from "./args.ts";
 import { writeConfigFiles } from "./configFiles.ts";
-import { createContext } from "./context.ts";
+import { createContext } from "./createContext.ts";
 import { Credentials, createCredentials } from "./credentials.ts";
 import { type Declaration, readDeclaration, registeredInputs, type SpecArgs } from "./declaration.ts";
 import { createImages } from "./image.ts";

@@ -28,8 +28,7 @@ import { restartContainersOrFail } from "../src/reconcile/restartContainers.ts";
 import { findForeignContainers, withForeign } from "../src/reconcile/stateMismatch.ts";
 import { redact } from "../src/util/redact.ts";
 import { UserError } from "../src/util/userError.ts";
-import type { Identity } from "./declaration.ts";
-import type { Survey } from "./machines.ts";
+import type { Identity, Survey } from "./declaration.ts";
 import { abort, isInline, log, qualifiedStackName } from "./runtime.ts";
 
 interface PreflightOutcome {

@@ -5,8 +5,8 @@ import { findPingError } from "../src/docker/clusterContainers.ts";
 import { engineAt } from "../src/docker/engine.ts";
 import type { NodePlan } from "../src/model/clusterPlan.ts";
 import { dockerLabels } from "./containers.ts";
-import type { ClusterContext } from "./context.ts";
-import { type Host, hostOfContainer, type PerHost, perHost } from "./hosts.ts";
+import type { ClusterContext, Host } from "./context.ts";
+import { hostOfContainer, type PerHost, perHost } from "./hosts.ts";
 import type { Images } from "./image.ts";
 import { abort } from "./runtime.ts";
 

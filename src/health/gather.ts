@@ -3,10 +3,11 @@ import { type Container, HostUnreachable, ignoreNotRunning, ignoreUnreachableHos
 import { readDiskSpace } from "../docker/diskSpace.ts";
 import { findLogErrors } from "../docker/logErrors.ts";
 import type { ClusterPlan, ScopePlan } from "../model/clusterPlan.ts";
-import { type ArbiterState, isArbiterHealthy, readArbiter, readFastFailover } from "../observe/arbiter.ts";
+import { isArbiterHealthy, readArbiter, readFastFailover } from "../observe/arbiter.ts";
 import { readRecentCrashes } from "../observe/crashes.ts";
 import { readDeployments } from "../observe/deployment.ts";
 import {
+  type ArbiterState,
   type ContainerState,
   type Evidence,
   type GatherOptions,

@@ -3,21 +3,7 @@ import { Shell } from "../docker/shell.ts";
 import { serviceAddress } from "../model/addresses.ts";
 import { type ClusterPlan, type ContainerPlan, containersWithRole } from "../model/clusterPlan.ts";
 import { paths } from "../model/paths.ts";
-import { type NoAnswer, noAnswer, type Reading } from "./evidence.ts";
-
-/** The state of etcd and the sentinel. */
-export interface ArbiterState {
-  /** Why etcd is not healthy. */
-  readonly etcdFault?: string | undefined;
-  /** By arbiter: why its etcd member is not healthy. The other members may still have a quorum. */
-  readonly memberFaults?: Readonly<Record<string, string>>;
-  /** Nodes whose processes hold the lock on their liveness file. */
-  readonly alive: readonly string[];
-  /** Nodes that the sentinel monitors. */
-  readonly watched: readonly string[];
-  /** Nodes to which a TCP connection times out: it is neither accepted nor refused. */
-  readonly unreachable?: readonly string[];
-}
+import { type ArbiterState, type FastFailoverState, type NoAnswer, noAnswer, type Reading } from "./evidence.ts";
 
 export const isArbiterHealthy = (arbiter: ArbiterState | NoAnswer): boolean =>
   !("noAnswer" in arbiter) && arbiter.etcdFault === undefined;
@@ -71,17 +57,6 @@ async function readOneArbiter(plan: ClusterPlan, { name, host }: ContainerPlan):
   } catch (error) {
     return noAnswer(error);
   }
-}
-
-/** Whether a node can take part in a fast failover, which uses a connection to etcd separate from Patroni's own. */
-export interface FastFailoverState {
-  /** Why the node cannot reach etcd. */
-  readonly etcdFault?: string;
-  /**
-   * Only for a node of an earlier release, which keeps using the certificate that it started with: when the certificate
-   * files were last replaced, in milliseconds since the epoch.
-   */
-  readonly replacedAt?: number;
 }
 
 const fastFailoverScript = `curl -s --max-time 5 --cacert ${paths.ca} --cert ${paths.certificate} https://localhost:8008/succession; echo

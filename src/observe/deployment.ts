@@ -4,21 +4,7 @@ import { HostUnreachable } from "../docker/container.ts";
 import { Shell } from "../docker/shell.ts";
 import type { ClusterPlan, ContainerPlan } from "../model/clusterPlan.ts";
 import { paths } from "../model/paths.ts";
-import { noAnswer, type Reading } from "./evidence.ts";
-
-/** What `up` last deployed to one host, according to that host. */
-export interface Deployment {
-  /** When `up` wrote the configuration files, in milliseconds since the epoch; 0 if it has not recorded them. */
-  readonly writtenAt: number;
-  /** The checksums of the configuration files and certificates, by path. */
-  readonly checksums: Readonly<Record<string, string>>;
-  /** The files that no longer have those checksums. */
-  readonly damaged: readonly string[];
-  /** The image that the containers should run. Earlier releases did not record it. */
-  readonly image: string | undefined;
-  /** From the cluster record of the host's arbiter, if that is running: a hash of the spec, and when it was applied. */
-  readonly record: { readonly spec: string; readonly appliedAt: number } | undefined;
-}
+import { type Deployment, noAnswer, type Reading } from "./evidence.ts";
 
 /** Begins a comment in the checksum file. */
 export const imageComment = "# image ";

@@ -6,9 +6,7 @@ import type { Finding } from "../model/finding.ts";
 import type { Secrets } from "../model/secrets.ts";
 import { ServerUnavailable } from "../postgres/connections.ts";
 import type { Member, PatroniView } from "../postgres/patroni.ts";
-import type { ArbiterState, FastFailoverState } from "./arbiter.ts";
 import type { Crash } from "./crashes.ts";
-import type { Deployment } from "./deployment.ts";
 import type { Metrics } from "./metrics.ts";
 import type { Server } from "./server.ts";
 import type { SessionSummary } from "./sessions.ts";
@@ -84,6 +82,45 @@ export interface ContainerState {
   readonly image?: string;
   /** The DNS aliases in the cluster's network. */
   readonly aliases?: readonly string[];
+}
+
+/** The state of etcd and the sentinel. */
+export interface ArbiterState {
+  /** Why etcd is not healthy. */
+  readonly etcdFault?: string | undefined;
+  /** By arbiter: why its etcd member is not healthy. The other members may still have a quorum. */
+  readonly memberFaults?: Readonly<Record<string, string>>;
+  /** Nodes whose processes hold the lock on their liveness file. */
+  readonly alive: readonly string[];
+  /** Nodes that the sentinel monitors. */
+  readonly watched: readonly string[];
+  /** Nodes to which a TCP connection times out: it is neither accepted nor refused. */
+  readonly unreachable?: readonly string[];
+}
+
+/** Whether a node can take part in a fast failover, which uses a connection to etcd separate from Patroni's own. */
+export interface FastFailoverState {
+  /** Why the node cannot reach etcd. */
+  readonly etcdFault?: string;
+  /**
+   * Only for a node of an earlier release, which keeps using the certificate that it started with: when the certificate
+   * files were last replaced, in milliseconds since the epoch.
+   */
+  readonly replacedAt?: number;
+}
+
+/** What `up` last deployed to one host, according to that host. */
+export interface Deployment {
+  /** When `up` wrote the configuration files, in milliseconds since the epoch; 0 if it has not recorded them. */
+  readonly writtenAt: number;
+  /** The checksums of the configuration files and certificates, by path. */
+  readonly checksums: Readonly<Record<string, string>>;
+  /** The files that no longer have those checksums. */
+  readonly damaged: readonly string[];
+  /** The image that the containers should run. Earlier releases did not record it. */
+  readonly image: string | undefined;
+  /** From the cluster record of the host's arbiter, if that is running: a hash of the spec, and when it was applied. */
+  readonly record: { readonly spec: string; readonly appliedAt: number } | undefined;
 }
 
 /** The state of a node's server; undefined if it did not respond. */

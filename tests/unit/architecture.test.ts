@@ -46,18 +46,26 @@ test("a folder imports only from lower layers, and no feature imports another", 
   expect(crossing.filter(({ file, target }) => layerOf(target) < 0 || layerOf(target) >= layerOf(file))).toEqual([]);
 });
 
-test("no folder is part of an import cycle, at any depth", () => {
-  // The files that lie directly in a folder with subfolders count one by one.
-  const folders = [...new Set(imports.map(({ file }) => dirname(file)))];
-  const hasSubfolders = (folder: string) => folders.some((each) => each.startsWith(`${folder}/`));
-  const nodeOf = (file: string) => (hasSubfolders(dirname(file)) ? file : dirname(file));
+/** The imports that are part of a cycle, or lead from one to another. `nodeOf` maps a file to its node of the graph. */
+function findCycles(nodeOf: (file: string) => string): string[] {
   let edges = internal.map(({ file, target }) => [nodeOf(file), nodeOf(target)]).filter(([from, to]) => from !== to);
   for (let before = 0; before !== edges.length; ) {
     before = edges.length;
     const [importers, imported] = [0, 1].map((end) => new Set(edges.map((edge) => edge[end])));
     edges = edges.filter(([from, to]) => importers!.has(to) && imported!.has(from));
   }
-  expect([...new Set(edges.map((edge) => edge.join(" -> ")))]).toEqual([]);
+  return [...new Set(edges.map((edge) => edge.join(" -> ")))];
+}
+
+test("no file is part of an import cycle", () => {
+  expect(findCycles((file) => file)).toEqual([]);
+});
+
+test("no folder is part of an import cycle, at any depth", () => {
+  // The files that lie directly in a folder with subfolders count one by one.
+  const folders = [...new Set(imports.map(({ file }) => dirname(file)))];
+  const hasSubfolders = (folder: string) => folders.some((each) => each.startsWith(`${folder}/`));
+  expect(findCycles((file) => (hasSubfolders(dirname(file)) ? file : dirname(file)))).toEqual([]);
 });
 
 test("model/ and plan/ use neither Docker nor processes nor the network, and Pulumi in one file", () => {

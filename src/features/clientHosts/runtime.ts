@@ -4,8 +4,8 @@ import { Shell } from "../../docker/shell.ts";
 import { type ClusterPlan, type ContainerPlan, clientScope } from "../../model/clusterPlan.ts";
 import { type Finding, fail, needing, note, pass, streamingTo, unknown, upRepairs } from "../../model/finding.ts";
 import { paths } from "../../model/paths.ts";
-import { type Deployment, readDeployments } from "../../observe/deployment.ts";
-import { type Evidence, noAnswer, type Reading } from "../../observe/evidence.ts";
+import { readDeployments } from "../../observe/deployment.ts";
+import { type Deployment, type Evidence, noAnswer, type Reading } from "../../observe/evidence.ts";
 import { logsCommand } from "../../util/commandLine.ts";
 
 interface ClientHostState {

@@ -18,8 +18,8 @@ import {
 } from "../../model/finding.ts";
 import { paths } from "../../model/paths.ts";
 import { onSameSite } from "../../model/sites.ts";
-import { type ArbiterState, isArbiterHealthy } from "../../observe/arbiter.ts";
-import { type Evidence, type NoAnswer, restartRemedy } from "../../observe/evidence.ts";
+import { isArbiterHealthy } from "../../observe/arbiter.ts";
+import { type ArbiterState, type Evidence, type NoAnswer, restartRemedy } from "../../observe/evidence.ts";
 import { logsCommand } from "../../util/commandLine.ts";
 
 export function examineArbiter({ plan, arbiter, containers }: Evidence): Finding[] {

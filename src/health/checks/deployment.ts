@@ -1,7 +1,6 @@
 import { containerPlanOf } from "../../model/clusterPlan.ts";
 import { breaking, type Finding, fail, upRepairs } from "../../model/finding.ts";
-import type { Deployment } from "../../observe/deployment.ts";
-import type { Evidence } from "../../observe/evidence.ts";
+import type { Deployment, Evidence } from "../../observe/evidence.ts";
 
 type DeploymentEvidence = Pick<Evidence, "plan" | "containers" | "deployments" | "isForUp">;
 

@@ -3,9 +3,9 @@ import type { ClientTools } from "../../replication/clientTools.ts";
 import { resetConfigTables } from "./extensionConfig.ts";
 import { nextStep, type Step } from "./phase.ts";
 import { stopRelay } from "./relay.ts";
-import { cleanupSql, reopenCommand, reopenSource, reopenSql, replicationName } from "./sourceObjects.ts";
+import { cleanupSql, reopenCommand, reopenSource, replicationName } from "./sourceObjects.ts";
 import { defineSubscribedSource, removeFromTarget, type Subscription, stopReplication } from "./subscribe.ts";
-import { asSuperuser, dropImporter, importerRole, queryTarget, type Target } from "./target.ts";
+import { asSuperuser, dropImporter, importerRole, queryTarget, reopenSql, type Target } from "./target.ts";
 
 /** Stops replication and removes a partial copy. Also cleans up the source, if it is reachable. Returns lines for the user. */
 export async function abandon(tools: ClientTools, target: Target): Promise<readonly string[]> {

@@ -26,7 +26,7 @@ export async function openSource(
       serveVolume(tools, target, volume.volume, volume.database),
     );
     await tools.define("source", server.conninfo);
-    return { ...server, name: from };
+    return { ...server, files: {}, name: from };
   }
   const conninfo =
     address ?? (await progress.step(`Loading ${from} into a temporary server`, () => serveDump(context, from)));

@@ -7,6 +7,7 @@ import { until } from "../../util/until.ts";
 import { UserError } from "../../util/userError.ts";
 import { adviseReplicaIdentity, createPublication } from "./replicationChecks.ts";
 import type { Target } from "./target.ts";
+import { reopenSql } from "./target.ts";
 
 /** The name of the publication and the slot on the source. It includes stack and database, since several may import one source. */
 export const replicationName = ({ plan, database }: Pick<Target, "plan" | "database">): string =>
@@ -128,10 +129,6 @@ export async function closeForWrites(session: PsqlSession, database: string): Pr
     },
   );
 }
-
-/** The statement that makes a database writable again. */
-export const reopenSql = (database: string): string =>
-  `alter database ${pg.escapeIdentifier(database)} reset default_transaction_read_only`;
 
 export const reopenSource = (tools: ClientTools, database: string): Promise<string> =>
   tools.text("source", reopenSql(database));

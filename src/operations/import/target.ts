@@ -11,7 +11,6 @@ import type { ClientTools } from "../../replication/clientTools.ts";
 import { commandLine, psqlCommand } from "../../util/commandLine.ts";
 import type { Progress } from "../../util/progress.ts";
 import { UserError } from "../../util/userError.ts";
-import { reopenSql } from "./sourceObjects.ts";
 
 /** The database of the cluster that an import writes to. */
 export interface Target {
@@ -172,6 +171,10 @@ export async function dropImporter(target: Target): Promise<void> {
   await openForWrites(target);
   await asSuperuser(target, drop, "postgres");
 }
+
+/** The statement that makes a database writable again. */
+export const reopenSql = (database: string): string =>
+  `alter database ${pg.escapeIdentifier(database)} reset default_transaction_read_only`;
 
 export async function openForWrites(target: Target): Promise<void> {
   await queryTarget(target, reopenSql(target.database), "postgres");

@@ -10,7 +10,6 @@ import { until } from "../../util/until.ts";
 import { UserError } from "../../util/userError.ts";
 import { clientToolsVersion, NewerSourceError } from "./checks.ts";
 import { listNonEmptyDatabases } from "./nonEmptyDatabases.ts";
-import type { OpenSource } from "./openSource.ts";
 import type { Target } from "./target.ts";
 
 /** Parses `volume:shop_db-data`, or with a database, `volume:shop_db-data/shop`. Undefined for other kinds of source. */
@@ -28,7 +27,7 @@ export async function serveVolume(
   target: Target,
   volume: string,
   database?: string,
-): Promise<Omit<OpenSource, "name">> {
+): Promise<AsyncDisposable & { readonly conninfo: Conninfo }> {
   const engine = engineAt();
   const previous = await findVolumeContainer(engine, volume);
   const { folder, version, owner } = await findDataDirectory(target, volume);
@@ -84,7 +83,6 @@ Start the server in your usual way, and import from its address: --from postgres
     const source = { host: "127.0.0.1", port: "5432", user };
     return {
       conninfo: { ...source, dbname: database ?? (await findOnlyDatabase(tools, source, volume)) },
-      files: {},
       [Symbol.asyncDispose]: stop,
     };
   } catch (error) {
