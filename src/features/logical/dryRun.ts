@@ -4,6 +4,7 @@ import { JobContainer } from "../../docker/job.ts";
 import { timeLimits } from "../../docker/timeLimits.ts";
 import type { ClusterPlan } from "../../model/clusterPlan.ts";
 import { withConnection } from "../../postgres/connections.ts";
+import { startIsolatedServer } from "../../postgres/isolatedServer.ts";
 import { createMissingRoles } from "../../replication/subscription.ts";
 import { installLogicalSchema } from "./install.ts";
 import { dumpSchemaScript, enterTempDir, listRoles } from "./schemaCopy.ts";
@@ -22,7 +23,7 @@ export async function dryRunChanges(
     container
       .withTimeLimit(timeLimits.maintenance)
       .run(["bash", "-c", `set -euo pipefail; ${enterTempDir}\n${dumpSchemaScript}`, "dump", database]),
-    job.container.run(["sh", "-c", startServerScript]),
+    startIsolatedServer(job.container, ["--wal_level=logical", "--fsync=off"]),
   ]);
   await withConnection(job.container, async (client) => {
     await createMissingRoles(client, await listRoles(publisher));
@@ -36,8 +37,3 @@ export async function dryRunChanges(
   };
   await withConnection(job.container, work, database);
 }
-
-const startServerScript = `cd /tmp
-cp -a /usr/local/share/trial .
-pg_ctl start --silent --wait -D trial -l log \\
-  -o "-c listen_addresses= -c unix_socket_directories=/run/postgresql -c wal_level=logical -c fsync=off" || { cat log; exit 1; }`;

@@ -6,6 +6,7 @@ import type { ClusterPlan, ScopePlan } from "../../model/clusterPlan.ts";
 import { breaking, type Finding, fail, pass, unknown } from "../../model/finding.ts";
 import { versionOf } from "../../model/postgres/versions.ts";
 import { type Evidence, noAnswer, writableNodes } from "../../observe/evidence.ts";
+import { Server } from "../../postgres/server.ts";
 import { dropSlot } from "../../replication/subscription.ts";
 import { describeWorkerError, parseWorkerErrors } from "../../replication/workerErrors.ts";
 import { logsCommand } from "../../util/commandLine.ts";
@@ -13,7 +14,7 @@ import { say } from "../../util/progress.ts";
 import { formatBytes } from "../../util/units.ts";
 import { UserError } from "../../util/userError.ts";
 import { schema, unpublish } from "./publish.ts";
-import { Server, slotFor, slotPrefix, upgradeCommand } from "./sides.ts";
+import { slotFor, slotPrefix, upgradeCommand } from "./sides.ts";
 import { isApplyFailing, isSubscribed } from "./stream.ts";
 
 declare module "../../observe/evidence.ts" {

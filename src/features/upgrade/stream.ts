@@ -1,5 +1,6 @@
 import pg from "pg";
 import { upgradeRole } from "../../cluster/config/patroni.ts";
+import type { Server } from "../../postgres/server.ts";
 import { renderConninfo } from "../../replication/conninfo.ts";
 import { addEqualityOperators, dropEqualityOperators } from "../../replication/equality.ts";
 import { inTransaction } from "../../replication/lockWaits.ts";
@@ -9,7 +10,7 @@ import { formatBytes } from "../../util/units.ts";
 import { until } from "../../util/until.ts";
 import { UserError } from "../../util/userError.ts";
 import { publications, schema } from "./publish.ts";
-import { type Link, type Server, slotFor } from "./sides.ts";
+import { type Link, slotFor } from "./sides.ts";
 
 /** SQL that finds the upgrade's subscription of database `$1`. Works from any database. */
 const fromSubscription = `from pg_subscription s join pg_database d on d.oid = subdbid where subname = '${schema}' and datname = $1`;

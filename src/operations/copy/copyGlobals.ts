@@ -1,7 +1,7 @@
 import pg from "pg";
 import { maskingRole } from "../../features/copies/masks.ts";
 import { copiedSettings } from "../../features/copies/serverOptions.ts";
-import type { Server } from "../../features/upgrade/sides.ts";
+import type { Server } from "../../postgres/server.ts";
 
 const userRoles = `(select * from pg_roles where rolname !~ '^pg_' and rolname not in ('postgres', '${maskingRole}'))`;
 

@@ -7,9 +7,9 @@ import { columnList, type MaskedTable, selectMasked, withoutValues } from "../..
 import { maskingRole } from "../../features/copies/masks.ts";
 import { serverOptions } from "../../features/copies/serverOptions.ts";
 import { cpuShares, noRoom, type Store, storeScript } from "../../features/copies/store.ts";
-import { Server } from "../../features/upgrade/sides.ts";
 import { paths } from "../../model/paths.ts";
 import { startIsolatedServer } from "../../postgres/isolatedServer.ts";
+import { Server } from "../../postgres/server.ts";
 import { parallelJobCount, psql, withProgressPolling } from "../../replication/clientTools.ts";
 import { restoreInOrder } from "../../replication/restoreInOrder.ts";
 import { inParallel } from "../../util/inParallel.ts";

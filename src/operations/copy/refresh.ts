@@ -11,12 +11,12 @@ import { keyedHashSql, maskingRole, masks } from "../../features/copies/masks.ts
 import { type Rules, readRules, rulesPath } from "../../features/copies/rules.ts";
 import { serverOptions } from "../../features/copies/serverOptions.ts";
 import { type Base, cpuShares, openStore, removeLeftovers, type Store } from "../../features/copies/store.ts";
-import { Server } from "../../features/upgrade/sides.ts";
 import { clientScope } from "../../model/clusterPlan.ts";
 import { paths } from "../../model/paths.ts";
 import { versionOf } from "../../model/postgres/versions.ts";
 import { connect } from "../../postgres/connections.ts";
 import { startIsolatedServer } from "../../postgres/isolatedServer.ts";
+import { Server } from "../../postgres/server.ts";
 import { searchPathQuery } from "../../replication/clientTools.ts";
 import { createProgress, type Progress } from "../../util/progress.ts";
 import { pluralize } from "../../util/units.ts";

@@ -4,6 +4,7 @@ import { text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import { librariesOf, withLibraries } from "../../features/databases/libraries.ts";
 import { versions } from "../../model/postgres/versions.ts";
+import { startIsolatedServer } from "../../postgres/isolatedServer.ts";
 import type { ClientTools } from "../../replication/clientTools.ts";
 import type { Conninfo } from "../../replication/conninfo.ts";
 import { UserError } from "../../util/userError.ts";
@@ -153,18 +154,24 @@ async function startServer(
     remove: false,
   }));
   const { parameters } = withLibraries({ postgresql: { parameters: {} } }, librariesOf(databases)).postgresql;
-  const settings = Object.entries(parameters).map(
-    ([name, value]) => `${name} = '${value.replaceAll(/['\\]/g, "$&$&")}'`,
-  );
-  const script = `cd /tmp && cp -a /usr/local/share/trial server && echo 'local all all trust' > hba && echo "$1" >> server/postgresql.conf
-    options='-c listen_addresses= -c unix_socket_directories=${server.host} -c hba_file=/tmp/hba -c fsync=off -c full_page_writes=off'
-    options="$options -c wal_level=minimal -c max_wal_senders=0 -c max_wal_size=8GB -c autovacuum=off -c maintenance_work_mem=256MB"
-    options="$options -c max_worker_processes=0 -c allow_in_place_tablespaces=on -c max_locks_per_transaction=2048"
-    pg_ctl start --silent --wait -D server -l log -o "$options" || { cat log; exit 1; }
-    psql -Xq -d postgres -c 'create role ${user} superuser login'
-    psql -Xq -U ${user} -d postgres -c 'alter role postgres rename to ${user}_first' -c 'create database import template template0'`;
-  await tools.run(script, settings.join("\n"));
+  const settings = Object.entries({ ...parameters, ...loadingSettings }).map(([name, value]) => `--${name}=${value}`);
+  await startIsolatedServer(tools.container, settings);
+  await tools.run(`psql -Xq -d postgres -c 'create role ${user} superuser login' &&
+    psql -Xq -U ${user} -d postgres -c 'alter role postgres rename to ${user}_first' -c 'create database import template template0'`);
 }
+
+const loadingSettings = {
+  fsync: "off",
+  full_page_writes: "off",
+  wal_level: "minimal",
+  max_wal_senders: 0,
+  max_wal_size: "8GB",
+  autovacuum: "off",
+  maintenance_work_mem: "256MB",
+  allow_in_place_tablespaces: "on",
+  max_locks_per_transaction: 2048,
+  default_text_search_config: "pg_catalog.english", // as initdb sets it
+};
 
 /** Finds the database to import: a dump may create databases of its own. */
 async function findLoadedDatabase(tools: ClientTools, say: (line: string) => void): Promise<string> {

@@ -1,5 +1,6 @@
-import { type Pair, type Server, slotPrefix } from "../../features/upgrade/sides.ts";
+import { type Pair, slotPrefix } from "../../features/upgrade/sides.ts";
 import { markLsn } from "../../features/upgrade/stream.ts";
+import type { Server } from "../../postgres/server.ts";
 import { subscriberSlotPrefix, waitForCatchUp } from "../../replication/subscription.ts";
 import { formatBytes } from "../../util/units.ts";
 import { until } from "../../util/until.ts";

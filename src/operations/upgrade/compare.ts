@@ -1,8 +1,9 @@
 import { hash } from "node:crypto";
 import { timeLimits } from "../../docker/timeLimits.ts";
 import { schema } from "../../features/upgrade/publish.ts";
-import type { Link, Server } from "../../features/upgrade/sides.ts";
+import type { Link } from "../../features/upgrade/sides.ts";
 import { catchUp } from "../../features/upgrade/stream.ts";
+import type { Server } from "../../postgres/server.ts";
 import { type ClientTools, exportSnapshot, searchPathQuery } from "../../replication/clientTools.ts";
 import { type ChecksumItem, type Checksums, computeChecksums } from "../../replication/compareData.ts";
 import { equalitySchema } from "../../replication/equality.ts";

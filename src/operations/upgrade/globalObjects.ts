@@ -1,8 +1,8 @@
 import type { DatabaseError } from "pg";
 import { upgradeCopyRole, upgradeRole } from "../../cluster/config/patroni.ts";
 import { globalObjectsQuery } from "../../features/upgrade/publish.ts";
-import type { Server } from "../../features/upgrade/sides.ts";
 import { noStatementLogging } from "../../postgres/connections.ts";
+import type { Server } from "../../postgres/server.ts";
 import { UserError } from "../../util/userError.ts";
 
 /** A row of globalObjects.sql. */

@@ -1,10 +1,11 @@
 import { containerOf } from "../../docker/clusterContainers.ts";
 import { type DiskSpace, readDiskSpace, reservedDiskBytes } from "../../docker/diskSpace.ts";
 import { schema } from "../../features/upgrade/publish.ts";
-import { isUserDatabase, type Side, slotPrefix } from "../../features/upgrade/sides.ts";
+import { type Side, slotPrefix } from "../../features/upgrade/sides.ts";
 import { type ClusterPlan, containersWithRole } from "../../model/clusterPlan.ts";
 import { stackConfigPath } from "../../model/clusterSpec.ts";
 import { paths } from "../../model/paths.ts";
+import { isUserDatabase } from "../../postgres/server.ts";
 import { fromUserTables, replicaTriggers } from "../../replication/catalogQueries.ts";
 import { subscriberSlotPrefix } from "../../replication/subscription.ts";
 import { psqlCommand } from "../../util/commandLine.ts";

@@ -1,4 +1,4 @@
-import type { Server } from "../../features/upgrade/sides.ts";
+import type { Server } from "../../postgres/server.ts";
 import type { ClientTools } from "../../replication/clientTools.ts";
 import { renderConninfo } from "../../replication/conninfo.ts";
 import { UserError } from "../../util/userError.ts";

@@ -1,6 +1,6 @@
 import pg from "pg";
 import { schema } from "../../features/upgrade/publish.ts";
-import type { Server } from "../../features/upgrade/sides.ts";
+import type { Server } from "../../postgres/server.ts";
 import { type ClientTools, psql } from "../../replication/clientTools.ts";
 import { inTransaction } from "../../replication/lockWaits.ts";
 
