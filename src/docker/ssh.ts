@@ -39,6 +39,9 @@ export function sshOptions(address: string): readonly string[] {
   const options = {
     BatchMode: "yes",
     ConnectTimeout: 5,
+    // Whatever ~/.ssh/config says, a database host must not get the operator's keys or display.
+    ForwardAgent: "no",
+    ForwardX11: "no",
     ServerAliveInterval: 5,
     ServerAliveCountMax: 2,
     ControlMaster: "auto",
