@@ -2,6 +2,7 @@ import type { RuntimeFeature } from "../../cluster/runtimeFeature.ts";
 import { withoutNodesOn } from "../../docker/clusterContainers.ts";
 import { type ClusterPlan, clientScope } from "../../model/clusterPlan.ts";
 import { breaking, fail, note } from "../../model/finding.ts";
+import { isArbiterHealthy } from "../../observe/arbiter.ts";
 import { declaredSettings, type Evidence, membersOf, primaryOf } from "../../observe/evidence.ts";
 import { isRunningPrimary } from "../../postgres/patroni.ts";
 import { commandLine } from "../../util/commandLine.ts";
@@ -64,8 +65,8 @@ function lacksAnotherHost(evidence: Evidence): boolean {
   if (members.every(({ name }) => containers[name]?.state === "running")) return false;
   const scope = clientScope(plan);
   const primary = primaryOf(evidence, scope);
-  // A primary whose Docker Engine is down still serves.
-  if (!primary) return !membersOf(evidence, scope.name).some(isRunningPrimary);
+  // A primary whose Docker Engine is down still serves. Without a quorum, Patroni reports the last leader that it knew.
+  if (!primary) return !isArbiterHealthy(evidence.arbiter) || !membersOf(evidence, scope.name).some(isRunningPrimary);
   const { strict, standbys } = declaredSettings(scope);
   return strict && primary.server.standbys.filter(({ name }) => scope.nodes.includes(name)).length < standbys;
 }

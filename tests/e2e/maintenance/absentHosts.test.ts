@@ -34,8 +34,10 @@ test("a repeated `drain` refuses if another host has failed since the first was 
 test("if the primary's host dies during a drain, the first remedy is `undrain`, and it brings writes back", async () => {
   site.hosts.kill(1);
   await expect.poll(status, eventually).toContain("cannot write");
-  const [, remedy] = /What to do: (.*)/.exec(await status())!;
-  await cluster.paste(/^to bring writes back: (.*)/.exec(remedy!)![1]!);
+  const report = await status();
+  const [, remedy] = /What to do: (?:to bring writes back: )?(.*)/.exec(report)!;
+  expect(remedy, report).toMatch(/^npm run undrain /);
+  await cluster.paste(remedy!);
   await cluster.sql(await awaitPrimary(cluster), "insert into events values (2)", "app");
   await site.hosts.boot(1);
   await site.awaitReplication();
