@@ -1,11 +1,11 @@
 import { readFileSync } from "node:fs";
-import { createInterface } from "node:readline";
 import type { Duplex } from "node:stream";
 import type Docker from "dockerode";
 import pg from "pg";
 import type { Container, Streams } from "../docker/container.ts";
 import { JobContainer, type JobOptions } from "../docker/job.ts";
 import { Shell } from "../docker/shell.ts";
+import { readLines } from "../util/readLines.ts";
 import { UserError } from "../util/userError.ts";
 import { type Conninfo, fileParameters, renderPassword, renderService } from "./conninfo.ts";
 
@@ -146,7 +146,7 @@ export class PsqlSession implements Disposable {
 
   constructor({ input, output }: Streams) {
     this.input = input;
-    this.lines = createInterface({ input: output })[Symbol.asyncIterator]();
+    this.lines = readLines(output);
   }
 
   /** Runs `sql`, which must return exactly one row, without line breaks. */

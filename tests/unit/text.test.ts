@@ -1,5 +1,6 @@
 import { execFileSync } from "node:child_process";
 import { globSync, readFileSync } from "node:fs";
+import { Readable } from "node:stream";
 import fc from "fast-check";
 import pg from "pg";
 import { expect, test } from "vitest";
@@ -20,6 +21,7 @@ import { parseWorkerErrors } from "../../src/replication/workerErrors.ts";
 import { psqlCommand } from "../../src/util/commandLine.ts";
 import { printable } from "../../src/util/output.ts";
 import { createProgress } from "../../src/util/progress.ts";
+import { readLines } from "../../src/util/readLines.ts";
 import { localShell } from "../support/localShell.ts";
 
 /** One property for each channel that carries text from a database, a host or a pull request. */
@@ -59,6 +61,15 @@ test("a NUL character is refused in a shell's request, and cannot forge a result
   const shell = Shell.in(localShell("nul"));
   await expect(shell.run('echo "$1"', "a\0b")).rejects.toThrow("cannot contain a NUL character");
   expect(await shell.run("printf 'a\\0b'; printf 'c\\0d' >&2")).toEqual({ exitCode: 0, stdout: "ab", stderr: "cd" });
+});
+
+test("a line of a JSON log or of psql ends only at a newline, however the stream is cut", async () => {
+  const line = text.map((each) => each.replaceAll("\n", " "));
+  const property = fc.asyncProperty(fc.array(line), async (lines) => {
+    const bytes = [...Buffer.from(lines.join("\n"))].map((byte) => Buffer.of(byte));
+    expect(await Readable.from(readLines(Readable.from(bytes, { objectMode: false }))).toArray()).toEqual(lines);
+  });
+  await fc.assert(property, seeded);
 });
 
 test("printed text has no character on which a terminal acts, and JSON keeps its value", async () => {

@@ -1,9 +1,9 @@
-import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { hasSqlDetails, loadModule, type Node, parseSync, type RawStmt } from "libpg-query";
 import type { Client } from "pg";
 import type { Container } from "../../docker/container.ts";
 import { paths } from "../../model/paths.ts";
+import { readLines } from "../../util/readLines.ts";
 
 // The server's log is the one source that sees every statement, whichever tool sends it: see ADR 0103.
 
@@ -98,7 +98,7 @@ export async function readStatements(input: Readable): Promise<LoggedStatement[]
   await loadModule();
   const statements: LoggedStatement[] = [];
   const sessions = new Map<number, Session>();
-  for await (const line of createInterface({ input })) {
+  for await (const line of readLines(input)) {
     const { timestamp, pid, vxid: transaction, error_severity: severity, message, detail, context } = JSON.parse(line);
     const at = Date.parse(timestamp.replace(" ", "T").replace(" UTC", "Z"));
     const session = sessions.get(pid) ?? { pending: [], ownMarks: 0, isInExtension: false };

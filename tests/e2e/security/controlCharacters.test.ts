@@ -66,7 +66,8 @@ test("`copy` drafts rules for the table, masks it, and plans production's statem
   await run("copy", "--refresh");
   const image = (await cluster.container("backup").inspect())!.Config.Image;
   const drop = `psql -c "select format('drop table %I', tablename) from pg_tables where tablename like 't%'" -At | psql`;
-  const { stdout } = await cluster.try("copy", "pr-1", "--json", "--image", image, "--try", drop);
+  const { stdout, stderr } = await cluster.try("copy", "pr-1", "--json", "--image", image, "--try", drop);
+  expect(stdout, stderr).not.toBe("");
   expect(JSON.parse(stdout).findings).toContainEqual(expect.objectContaining({ kind: "broken-query" }));
 });
 
