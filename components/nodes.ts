@@ -4,6 +4,7 @@ import { anyHostHasNodeContainers, findUnreachableHosts, hasNodeContainers } fro
 import { withDockerHost } from "../src/docker/engine.ts";
 import { isMultiHost } from "../src/model/addresses.ts";
 import { containersWithRole } from "../src/model/clusterPlan.ts";
+import { outputsOnly, preflightDrift } from "../src/pulumi/programVariables.ts";
 import { awaitEtcd } from "../src/reconcile/awaitEtcd.ts";
 import type { ClusterContext } from "./context.ts";
 import { createContainer, type Infrastructure } from "./createContainer.ts";
@@ -57,7 +58,7 @@ function onceEtcdIsHealthy(
   { plan, dockerHost }: ClusterContext,
   arbiters: readonly pulumi.Resource[],
 ): pulumi.Output<pulumi.Resource[]> {
-  if (pulumi.runtime.isDryRun()) return pulumi.output([...arbiters]);
+  if (pulumi.runtime.isDryRun() || process.env[preflightDrift] === outputsOnly) return pulumi.output([...arbiters]);
   const unreachableHosts = findUnreachableHosts(plan);
   const say = (line: string) => void log("info", line);
   // A URN is known once Pulumi has created, replaced or skipped its resource.
