@@ -34,8 +34,9 @@ async function readCopy(plan: ClusterPlan, arbiter: string): Promise<DrainMark |
 }
 
 /**
- * Waits only for a majority of the hosts, or for all that are not drained. Leaves out a host that was removed or replaced. If no
- * arbiter answers, no host counts as drained: the cluster is down then, `status` checks every host, and `up` needs them all.
+ * Waits only for a majority of the hosts, or until all that are not drained have answered. Leaves out a host that was removed or
+ * replaced. If no arbiter answers, no host counts as drained: the cluster is down then, `status` checks every host, and `up` needs
+ * them all.
  */
 export async function readDrainMark(plan: ClusterPlan): Promise<DrainMark> {
   if (!isMultiHost(plan)) return noMark;
@@ -44,9 +45,10 @@ export async function readDrainMark(plan: ClusterPlan): Promise<DrainMark> {
   let [newest, answers] = [noMark, 0];
   const reads = [...pending].map(async (arbiter) => {
     const copy = await readCopy(plan, arbiter.name);
+    if (!copy) return; // this host may have the only other copy of an `undrain`
     pending.delete(arbiter);
-    if (copy) answers++;
-    if (copy && copy.revision > newest.revision) newest = copy;
+    answers++;
+    if (copy.revision > newest.revision) newest = copy;
     if (2 * answers > plan.hosts.length || [...pending].every(({ host }) => findHost(newest.hosts, host))) resolve();
   });
   await Promise.race([enough, Promise.all(reads)]);

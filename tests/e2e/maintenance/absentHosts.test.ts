@@ -51,13 +51,14 @@ test("a host that may have the only copy of a commit is replaced only once anoth
     await expect.poll(settings, eventually).toContain('"pause": true');
   }
   for (const host of [3, 4]) site.hosts.kill(host);
-  site.hosts.copyImages(1, 5);
   await site.hosts.boot(5);
   const { hosts, clientHosts } = cluster.spec;
   const replacement = { name: "h3", address: site.hosts.address(5), docker: site.hosts.docker(5) };
   cluster.configure({ hosts: [...hosts.with(2, replacement), ...clientHosts!] });
-  expect(await cluster.try("preview")).toMatchObject({ exitCode: 1 });
-  expect(await cluster.try("up", "--yes")).toMatchObject(refusal("pg-3 may have the only copy of the newest commits"));
+  const { exitCode, stdout, stderr } = await cluster.try("preview");
+  expect([exitCode, stdout + stderr]).toEqual([1, expect.stringContaining("pg-3 may have the only copy")]);
+  // h1 was off during the `undrain`, and h3 is lost.
+  expect((await readDrainMark(cluster.plan)).hosts).toEqual([]);
   await cluster.shell("pg-1", "patronictl resume");
   await awaitPrimary(cluster);
   await cluster.up();
