@@ -40,16 +40,19 @@ async function readCopy(plan: ClusterPlan, arbiter: string): Promise<DrainMark |
  */
 export async function readDrainMark(plan: ClusterPlan): Promise<DrainMark> {
   if (!isMultiHost(plan)) return noMark;
-  const pending = new Set(containersWithRole(plan, "arbiter"));
+  const arbiters = containersWithRole(plan, "arbiter");
   const { promise: enough, resolve } = Promise.withResolvers<void>();
-  let [newest, answers] = [noMark, 0];
-  const reads = [...pending].map(async (arbiter) => {
-    const copy = await readCopy(plan, arbiter.name);
-    if (!copy) return; // this host may have the only other copy of an `undrain`
-    pending.delete(arbiter);
-    answers++;
+  const revisions = new Map<string, number>();
+  let newest = noMark;
+  const reads = arbiters.map(async ({ name }) => {
+    const copy = await readCopy(plan, name);
+    if (!copy) return;
+    revisions.set(name, copy.revision);
     if (copy.revision > newest.revision) newest = copy;
-    if (2 * answers > plan.hosts.length || [...pending].every(({ host }) => findHost(newest.hosts, host))) resolve();
+    // A host that lacks the mark of the others is new. Like one that does not answer, it cannot rule out a later revision.
+    const hasAnswered = (each: string) => revisions.has(each) && (revisions.get(each)! > 0 || newest === noMark);
+    const pending = arbiters.filter((each) => !hasAnswered(each.name));
+    if (2 * pending.length < arbiters.length || pending.every(({ host }) => findHost(newest.hosts, host))) resolve();
   });
   await Promise.race([enough, Promise.all(reads)]);
   return {
