@@ -58,6 +58,7 @@ export async function drain({ stack, host: name, timeout, ...consent }: DrainOpt
     say("No standby remains: there is no failover, and `readOnlyPort` has no server.");
   if (containers.includes("backup") && !rest.containers.some((each) => each.name === "backup-standby"))
     say("The repository on this host gets no backups and no WAL meanwhile. The nodes keep that WAL.");
+  if (containers.includes("backup-second")) say("The second repository, which this host keeps, pauses meanwhile.");
   writeStdout(`Host ${name} is drained, and may be switched off. Afterwards: ${undrainCommand(stack, name)}\n`);
   return 0;
 }

@@ -4,7 +4,7 @@ import { ClusterOnHosts } from "../../support/clusterOnHosts.ts";
 import { LogicalStack } from "../../support/logical.ts";
 import { provideDebian } from "../../support/newerDebian.ts";
 import { query } from "../../support/query.ts";
-import { outputOf, versionAt } from "../../support/upgrading.ts";
+import { outputOf, refusalOf, versionAt } from "../../support/upgrading.ts";
 
 beforeAll(() => provideDebian(18));
 
@@ -62,6 +62,10 @@ test(
     const containerIds = () =>
       Promise.all(["pg-3", "pg-4"].map(async (node) => (await cluster.container(node).inspect())!.Id));
     const before = await containerIds();
+    spread.hosts.kill(3);
+    expect(await refusalOf(cluster, "upgrade", "--finish")).toMatch(/Host h3 is unreachable.*--allow-lockout/s);
+    await spread.hosts.boot(3);
+    await expect.poll(async () => (await cluster.try("status")).exitCode, { timeout: 120_000 }).toBe(0);
     for (const step of ["--finish", "--back", "--finish", "--done"]) await cluster.run("upgrade", step);
     expect(await containerIds()).toEqual(before);
     const { lost, unexpected, leaders } = await clients.account();
