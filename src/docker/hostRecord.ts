@@ -10,6 +10,8 @@ export interface HostRecord {
   readonly file: string;
   /** The volume of that file's folder, if the arbiter mounts it read-only. */
   readonly readOnlyVolume?: string;
+  /** Whether a write syncs the whole file system, which takes long on a busy host. */
+  readonly syncsFileSystem?: boolean;
 }
 
 /** The copies on the reachable hosts, by arbiter. An arbiter need not be running. */
@@ -26,13 +28,10 @@ export class RecordConflict extends UserError {}
 
 const conflictExitCode = 3;
 
-/**
- * Arguments: the file, the size of the input, since a connection that breaks looks like its end, and a revision.
- * `sync -f` includes Docker's own files of new containers and images, which Docker does not sync.
- */
+/** Arguments: the file, the size of the input, since a connection that breaks looks like its end, and a revision. */
 const writeScript = `umask 077; cd "\${1%/*}"; exec 9< .; flock 9
 [ -z "$3" ] || [ "0$(grep -oPs '^{"revision":\\K\\d+' "$1")" -lt "$3" ] || exit ${conflictExitCode}
-cat > "$1.new"; [ "$(wc -c < "$1.new")" = "$2" ]; sync "$1.new"; mv "$1.new" "$1"; sync -f .`;
+cat > "$1.new"; [ "$(wc -c < "$1.new")" = "$2" ]; sync "$1.new"; mv "$1.new" "$1"`;
 
 /**
  * Replaces the copy on each reachable host that has an arbiter, running or not, and returns whether there was one.
@@ -40,11 +39,12 @@ cat > "$1.new"; [ "$(wc -c < "$1.new")" = "$2" ]; sync "$1.new"; mv "$1.new" "$1
  */
 export async function writeHostRecord(
   plan: ClusterPlan,
-  { file, readOnlyVolume }: HostRecord,
+  { file, readOnlyVolume, syncsFileSystem }: HostRecord,
   text: string,
   revision?: number,
 ): Promise<boolean> {
-  const command = ["bash", "-ec", writeScript, "write", file, `${Buffer.byteLength(text)}`, `${revision ?? ""}`];
+  const script = `${writeScript}; sync ${syncsFileSystem ? "--file-system" : ""} .`;
+  const command = ["bash", "-ec", script, "write", file, `${Buffer.byteLength(text)}`, `${revision ?? ""}`];
   const writeIn = async (container: Container) => {
     const result = await container.exec(command, text);
     if (result.exitCode === conflictExitCode) throw new RecordConflict(`${file} has changed meanwhile.`);

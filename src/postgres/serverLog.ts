@@ -16,7 +16,7 @@ const timestampPattern = /^(?:(\d{4}-[\d-]+T[\d:.]+Z) )?(.*)$/s;
 
 /** The first label of a line counts, since the text after it may quote anything. */
 const linePattern =
-  /^(|.*?\s)??(LOG|INFO|NOTICE|WARNING|ERROR|FATAL|PANIC|DETAIL|HINT|QUERY|CONTEXT|STATEMENT): {2}(.*)$/s;
+  /^(.*?\s)??(LOG|INFO|NOTICE|WARNING|ERROR|FATAL|PANIC|DETAIL|HINT|QUERY|CONTEXT|STATEMENT): {2}(.*)$/s;
 
 const partPattern = /^(DETAIL|HINT|QUERY|CONTEXT|STATEMENT)$/;
 

@@ -24,7 +24,8 @@ export interface ClusterRecord extends Declared {
   readonly writtenAt?: number;
 }
 
-const record = { file: `${paths.etcd}/cluster.json` };
+/** The sync includes Docker's own files of new containers and images, which Docker does not sync. */
+const record = { file: `${paths.etcd}/cluster.json`, syncsFileSystem: true };
 
 export async function writeClusterRecord({ plan, spec, found }: ClusterRecord): Promise<void> {
   const text = JSON.stringify({ ...specEnvironment(spec), FOUND: found, WRITTEN_AT: `${Date.now()}` });
