@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { existsSync, mkdtempSync, openSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
+import type { Container } from "../../src/docker/container.ts";
 import { engineAt } from "../../src/docker/engine.ts";
 import { unpackNewestEngine } from "./newestEngine.ts";
 import { until } from "./until.ts";
@@ -118,6 +119,12 @@ export class Hosts implements Disposable {
         );
     const onTimeout = () => new Error(readFileSync(`${this.folder}/${host}.log`, "utf8").slice(-2000));
     await until(answers, { timeout: 60_000, onTimeout });
+  }
+
+  /** Reads the file of a container's log, because `docker logs` ends at the zero bytes that a power cut can leave there. */
+  async readLog(host: number, container: Container): Promise<string> {
+    const { Id } = (await container.inspect())!;
+    return readFileSync(`${this.mountPoint(host)}/containers/${Id}/${Id}-json.log`, "utf8");
   }
 
   /** Gives a host that has never run the disk of a host that has only images. `docker load` is far slower. */

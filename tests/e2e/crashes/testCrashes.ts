@@ -1,4 +1,3 @@
-import { readFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { engineAt } from "../../../src/docker/engine.ts";
 import { paths } from "../../../src/model/paths.ts";
@@ -116,10 +115,8 @@ async function returnAlone(crash: Crash, victim: number): Promise<void> {
   expect(await log()).not.toContain("promoted self");
 }
 
-/** Reads the log's file, because `docker logs` ends at the zero bytes that a power cut can leave there. */
 async function readLog(host: number, since: number): Promise<string> {
-  const { Id } = (await nodeOn(host).inspect())!;
-  const lines = readFileSync(`${spread.hosts.mountPoint(host)}/containers/${Id}/${Id}-json.log`, "utf8").split("\n");
+  const lines = (await spread.hosts.readLog(host, nodeOn(host))).split("\n");
   return lines.filter((line) => Date.parse(/"time":"([^"]+)"\}$/.exec(line)?.[1] ?? "") >= since).join("\n");
 }
 

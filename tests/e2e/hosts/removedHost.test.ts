@@ -22,7 +22,7 @@ test("a removed host boots again: the connection strings that list it first keep
   await cluster.up();
 
   await hosts.boot(1);
-  await expect.poll(() => oldProxy.logTail(100), eventually).toContain("refusing clients");
+  await expect.poll(() => hosts.readLog(1, oldProxy), eventually).toContain("refusing clients");
   await psqlOnHost(four, 4, writes, "create table events as select 1");
   await expect.poll(() => psqlOnHost(four, 4, reads, "table events"), eventually).toBe("1");
   await expect(psqlOnHost(four, 4, writes.replace(/,[^/]+/, ""), "select")).rejects.toThrow("Connection refused");

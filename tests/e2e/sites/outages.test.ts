@@ -77,7 +77,7 @@ test("the primary site returns with an empty disk: `status`, `failover` and `up`
 test("the primary site's nodes run without data: the same command promotes the other site", async () => {
   const nodes = ["pg-3", "pg-4"];
   for (const node of nodes) await cluster.shell(node, "pkill -STOP -P 1");
-  for (const node of nodes) await cluster.shell(node, "mv /var/lib/postgresql/{data,lost}");
+  for (const node of nodes) await cluster.shell(node, "cd /var/lib/postgresql; mv data lost && sync .");
   sites.hosts.kill(2);
   await sites.hosts.boot(2);
   const command = firstRemedy(await awaitStatus("the primary site, west, has no data"))!;
@@ -107,6 +107,7 @@ test("the primary site is lost: `failover` dates the data of a standby that has 
 });
 
 test("a removed site boots again: the old connection strings work, also with a renewed certificate", async () => {
+  const removed = ["proxy-h1", "pool-h1"].map((name) => cluster.container(name));
   cluster.configure({
     hosts: cluster.plan.hosts.slice(1),
     nodes: ["pg-3", "pg-4"].map((name) => ({ name, host: "h2" })),
@@ -114,10 +115,8 @@ test("a removed site boots again: the old connection strings work, also with a r
   });
   await cluster.up();
   await sites.hosts.boot(1);
-  for (const name of ["proxy-h1", "pool-h1"]) {
-    const log = () => cluster.paste(`docker --host ${sites.hosts.docker(1)} logs ${cluster.name}-${name} 2>&1`);
-    await expect.poll(log, eventually).toContain("refusing clients");
-  }
+  for (const container of removed)
+    await expect.poll(() => sites.hosts.readLog(1, container), eventually).toContain("refusing clients");
   await insert(2, 7);
   await insert(2, 8, urls.pooled);
   await expect.poll(() => ids(2, urls.reads), eventually).toBe("1 2 3 4 5 6 7 8");
