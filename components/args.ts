@@ -239,6 +239,8 @@ export interface ClusterArgs {
     readonly differential?: string;
     /** Retention in days: how far back point-in-time recovery is possible. Allowed: 1 to 9999. Default: `7`. */
     readonly days?: number;
+    /** Beyond `days`, keeps one full backup of each of this many past months. Such a backup restores only the moment at which it ended. Allowed: 0 to 1200. Default: none. */
+    readonly monthly?: number;
     /** How much WAL the primary keeps while archiving fails. Beyond this size, the queue is dropped, and point-in-time recovery has a gap until the next backup. A declared size must fit on each node's disk. Allowed: 64MB or more, in whole megabytes: 100GB. Default: derived from the disk. */
     readonly maxQueue?: string;
     /** Parallel processes for WAL archiving, backups and restore tests. Allowed: a whole number from 1 to 64. Default: a quarter of the host's cores. */
@@ -275,6 +277,8 @@ export interface ClusterArgs {
       };
       /** Retention in days. Allowed: 1 to 9999. Default: `backups.days`. */
       readonly days?: number;
+      /** Months with a monthly backup. Allowed: 0 to 1200. Default: `backups.monthly`. */
+      readonly monthly?: number;
     };
   };
   /** Passphrase that encrypts the backups and the WAL archive. Keep a copy elsewhere: a restore needs it. Default: no encryption. */

@@ -49,7 +49,7 @@ export function writeConfigFiles(
       ...host.environment,
     };
     const dataVolumes = plan.containers.flatMap((each) => (each.host === host.name && volumes.data[each.name]) || []);
-    const dependsOn = [volumes.config.get(host)!, ...dataVolumes, ...imageHooks];
+    const dependsOn = [volumes.config.get(host)!, ...volumes.secrets.get(host)!, ...dataVolumes, ...imageHooks];
     const options = { ...cluster.childOptions, dependsOn, ignoreChanges: ["environment.SETTINGS"] };
     return runHook(host.resourceName("files"), { task: "provide-files", environment }, options);
   });

@@ -2,10 +2,16 @@ import type * as docker from "@pulumi/docker";
 import type * as pulumi from "@pulumi/pulumi";
 import { stopTimeoutSeconds } from "../src/docker/timeLimits.ts";
 import { defaultLogging, describeLogging } from "../src/features/logging/feature.ts";
-import { bindMountsOf, type ClusterPlan, type ContainerPlan, type NodePlan } from "../src/model/clusterPlan.ts";
+import {
+  backupSecretsVolume,
+  bindMountsOf,
+  type ClusterPlan,
+  type ContainerPlan,
+  type NodePlan,
+} from "../src/model/clusterPlan.ts";
 import { cpuPeriodMicroseconds } from "../src/model/clusterSpec.ts";
 import { labels } from "../src/model/labels.ts";
-import { internalHostName, paths } from "../src/model/paths.ts";
+import { internalHostName, paths, secretsFolder } from "../src/model/paths.ts";
 import { stackLabels } from "../src/pulumi/ownership.ts";
 
 /** The inputs of `containerArgs`. `preview --against` passes them to other revisions' code, so their names must not change. */
@@ -110,10 +116,12 @@ export function containerArgs(inputs: CommonInputs, planned: ContainerPlan): doc
   };
 }
 
-function volumeMounts({ volumes }: CommonInputs, planned: ContainerPlan) {
+function volumeMounts({ volumes, plan }: CommonInputs, planned: ContainerPlan) {
   const { name, role, keeps, installs } = planned;
+  const secrets = { volumeName: backupSecretsVolume(plan.stack), containerPath: `${paths.config}/${secretsFolder}` };
   return [
     { volumeName: volumes.config.name, containerPath: paths.config, readOnly: !installs },
+    ...(role === "backup" ? [{ ...secrets, readOnly: true }] : []),
     ...(installs ? [{ hostPath: installs.host, containerPath: installs.path, readOnly: true }] : []),
     ...(role === "node" || role === "arbiter" ? [{ volumeName: volumes.alive.name, containerPath: paths.alive }] : []),
     ...(keeps ? [{ volumeName: volumes.own[name]!.name, containerPath: keeps.path }] : []),

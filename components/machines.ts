@@ -1,6 +1,7 @@
 import type * as command from "@pulumi/command";
 import * as pulumi from "@pulumi/pulumi";
 import { isMultiHost } from "../src/model/addresses.ts";
+import { commonVolumes } from "../src/model/clusterPlan.ts";
 import type { HostSpec } from "../src/model/clusterSpec.ts";
 import { surveyMachines } from "../src/operations/machines/survey.ts";
 import { planCluster } from "../src/plan/planCluster.ts";
@@ -52,7 +53,7 @@ export function createReleaseHook(
     STACK: driftSummary.apply(() => plan.stack),
     DOCKER_HOST: host.docker!,
     NETWORK: plan.network,
-    VOLUMES: [plan.configVolume, plan.aliveVolume, ...disposable].join(" "),
+    VOLUMES: [...commonVolumes(plan), ...disposable].join(" "),
   };
   const trigger = pulumi.unsecret(pulumi.all([...sources]).apply(() => pulumi.output(generation ?? unknownOutput())));
   // The SDK's own `triggers[*]` does not match when Pulumi asks what the deletion of a machine would replace.

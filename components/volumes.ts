@@ -3,7 +3,7 @@ import * as pulumi from "@pulumi/pulumi";
 import { provideDataVolume } from "../src/cluster/nodes/dataFolder.ts";
 import { findPingError } from "../src/docker/clusterContainers.ts";
 import { engineAt } from "../src/docker/engine.ts";
-import type { NodePlan } from "../src/model/clusterPlan.ts";
+import { backupSecretsVolume, type NodePlan, stateVolume } from "../src/model/clusterPlan.ts";
 import { dockerLabels } from "./containers.ts";
 import type { ClusterContext, Host } from "./context.ts";
 import { hostOfContainer, type PerHost, perHost } from "./hosts.ts";
@@ -15,6 +15,8 @@ export interface Volumes {
   readonly config: PerHost<docker.Volume>;
   /** Shared by nodes and arbiter, so that the sentinel notices at once when a node dies. */
   readonly alive: PerHost<docker.Volume>;
+  /** The backups' secrets, and the copy of Pulumi's state. A client host has neither. */
+  readonly secrets: PerHost<readonly docker.Volume[]>;
   /** By container name. Several containers may share one volume. */
   readonly data: Readonly<Record<string, docker.Volume>>;
 }
@@ -28,6 +30,14 @@ export function createVolumes(cluster: ClusterContext, images: PerHost<Images>):
     new docker.Volume(resource, { name, labels: dockerLabels(plan.stack) }, { ...host.options, ...options });
   const config = perHost(cluster, (host) => create(host, host.resourceName("config"), plan.configVolume));
   const alive = perHost(cluster, (host) => create(host, host.resourceName("alive"), plan.aliveVolume));
+  const secrets = perHost(cluster, (host) =>
+    host.role === "client"
+      ? []
+      : [
+          create(host, host.resourceName("backup-secrets"), backupSecretsVolume(plan.stack)),
+          create(host, host.resourceName("state"), stateVolume(plan.stack)),
+        ],
+  );
   const byResource: Record<string, docker.Volume> = {};
   const data = plan.containers.flatMap((container) => {
     const { name, keeps } = container;
@@ -39,7 +49,7 @@ export function createVolumes(cluster: ClusterContext, images: PerHost<Images>):
     byResource[resource] ??= create(host, resource, volume, keeps.forGood ? retained : {});
     return [[name, byResource[resource]] as const];
   });
-  return { config, alive, data: Object.fromEntries(data) };
+  return { config, alive, secrets, data: Object.fromEntries(data) };
 }
 
 /** Creates the volume of a node with `storage.folder`, which needs a container to create its subfolder. Pulumi adopts it by name. */

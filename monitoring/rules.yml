@@ -218,12 +218,28 @@ groups:
           summary: "{{ $labels.cluster }}: the WAL that waits to be archived has reached {{ $value | humanizePercentage }} of its limit; at 100 %, it is dropped, and point-in-time recovery gets a gap"
           description: "if archiving fails, the node's log says why: npm run logs -- --stack {{ $labels.cluster }} {{ $labels.instance }}. If it is only slow, raise `backups.processes`"
           runbook_url: '{{ or $externalLabels.postgres_cluster_docs "docs/" }}runbooks/alerts.md#postgresarchivequeuefills'
+      - alert: PostgresWalDropped
+        expr: postgres_cluster_archive_dropped_files > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.cluster }}: {{ $labels.instance }} has dropped {{ $value }} WAL files, because the archive queue was over its limit: changes since {{ $labels.since }} cannot be restored until the next backup has finished"
+          description: "undrain or start the backup host, or repair what the node's log reports: npm run logs -- --stack {{ $labels.cluster }} {{ $labels.instance }}. Then: npm run backup -- --stack {{ $labels.cluster }}"
+          runbook_url: '{{ or $externalLabels.postgres_cluster_docs "docs/" }}runbooks/alerts.md#postgreswaldropped'
+      - alert: PostgresBackupsLost
+        expr: postgres_cluster_backup_lost > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.cluster }}: backups or WAL of {{ $labels.stanza }} have vanished from the repository of {{ $labels.instance }}: {{ $labels.since }} to {{ $labels.until }} can no longer be restored"
+          description: "for details and a remedy: npm run status -- --stack {{ $labels.cluster }}"
+          runbook_url: '{{ or $externalLabels.postgres_cluster_docs "docs/" }}runbooks/alerts.md#postgresbackupslost'
       - alert: PostgresArchiveGap
         expr: postgres_cluster_archive_gap > 0
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.cluster }}: the WAL archive of {{ $labels.stanza }} has a gap: later changes cannot be restored until the next backup has finished"
+          summary: "{{ $labels.cluster }}: the WAL archive of {{ $labels.stanza }} has a gap: changes since {{ $labels.since }} cannot be restored until the next backup has finished"
           description: "for details and a remedy: npm run status -- --stack {{ $labels.cluster }}"
           runbook_url: '{{ or $externalLabels.postgres_cluster_docs "docs/" }}runbooks/alerts.md#postgresarchivegap'
       - alert: PostgresBackupFails

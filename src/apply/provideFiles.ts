@@ -1,7 +1,8 @@
 import { hash } from "node:crypto";
+import { basename } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { parse } from "yaml";
-import { compareFiles, recordLoadedFiles, replaceFiles } from "../cluster/config/configVolume.ts";
+import { compareFiles, isBackupSecret, recordLoadedFiles, replaceFiles } from "../cluster/config/configVolume.ts";
 import { nodeNameParameter } from "../cluster/config/patroni.ts";
 import { filterRunning, reloadContainers } from "../cluster/config/reload.ts";
 import { defaultParameters } from "../cluster/config/settings.ts";
@@ -20,9 +21,9 @@ import { drainMarkFile } from "../features/drain/mark.ts";
 import { installerConfig } from "../features/serverCertificate/feature.ts";
 import { refuseUnusableCertificate } from "../features/serverCertificate/preflight.ts";
 import { findHost } from "../model/addresses.ts";
-import { bindMountsOf, type ContainerPlan, type NodePlan } from "../model/clusterPlan.ts";
+import { backupSecretsVolume, bindMountsOf, type ContainerPlan, type NodePlan } from "../model/clusterPlan.ts";
 import type { HostSpec } from "../model/clusterSpec.ts";
-import { paths } from "../model/paths.ts";
+import { paths, secretsFolder } from "../model/paths.ts";
 import { environmentName, futureScopesKey } from "../plan/recordedSpec.ts";
 import { filesDeferredOutput, requireEnv } from "../util/environment.ts";
 import { writeStdout } from "../util/output.ts";
@@ -58,6 +59,7 @@ export async function provideFiles(): Promise<void> {
     image,
     volumes: {
       [paths.config]: `${stack}-config`,
+      ...(allNodes.length > 0 && { [`${paths.config}/${secretsFolder}`]: backupSecretsVolume(stack) }),
       ...(repository && (folder ? { [folder.path]: `${folder.host}:ro` } : { [keeps!.path]: `${keeps!.volume}:ro` })),
       ...dataMounts(nodes),
     },
@@ -146,10 +148,15 @@ function declaredFiles(nodes: readonly NodePlan[]): FileEntry[] {
   return [
     ...Object.entries(texts).map(([path, text]) => ({ path, text, mode: 0o600 })),
     ...nodes.map(({ name }) => ({ path: `${name}/cluster.yml`, link: "../patroni.yml" })),
-    // Backup secrets are stored separately and linked in, because a restore needs them without the config of the cluster's servers.
+    // pgBackRest includes `conf.d`. A restore includes `secrets` instead, which lacks the config of the cluster's servers.
     ...Object.keys(secrets)
-      .filter((path) => path.endsWith("/secrets/secrets.conf"))
-      .map((path) => ({ path: path.replace("secrets", "conf.d"), link: "../secrets/secrets.conf" })),
+      .filter(isBackupSecret)
+      .flatMap((path) =>
+        ["conf.d", "secrets"].map((folder) => ({
+          path: `${basename(path, ".conf")}/${folder}/secrets.conf`,
+          link: `../../${path}`,
+        })),
+      ),
   ];
 }
 

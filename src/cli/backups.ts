@@ -1,15 +1,26 @@
 import { containerOf } from "../docker/clusterContainers.ts";
-import { type Backup, findActiveService, readBackups, type ScopeBackups } from "../features/backups/readBackups.ts";
+import { describeLoss } from "../features/backups/losses.ts";
+import {
+  type Backup,
+  describePeriod,
+  findActiveService,
+  readBackups,
+  readStoredBackups,
+  type ScopeBackups,
+} from "../features/backups/readBackups.ts";
 import {
   type BackupService,
   backupContainerFor,
   chooseRepository,
   type RepositoryName,
   repositoriesOf,
+  withKind,
 } from "../features/backups/services.ts";
 import type { ClusterPlan } from "../model/clusterPlan.ts";
+import { parseRepositoryTime } from "../operations/restore/recoveryTarget.ts";
+import { scopesOfOtherVersions } from "../plan/otherVersions.ts";
 import { Patroni } from "../postgres/patroni.ts";
-import { loadPlan } from "../reconcile/loadPlan.ts";
+import { loadPlan, loadSpec } from "../reconcile/loadPlan.ts";
 import { prepare } from "../toolchain/prepare.ts";
 import { commandLine } from "../util/commandLine.ts";
 import { writeStderr, writeStdout } from "../util/output.ts";
@@ -24,11 +35,22 @@ interface BackupOptions {
   /** By default the backup is differential, if a full one exists. */
   readonly full?: boolean;
   readonly onlyProve?: boolean;
+  readonly acceptLoss?: boolean;
+  readonly repositoryAt?: string;
 }
 
 /** Takes a backup now, and runs a restore test on it. */
 export const backup = (options: BackupOptions): Promise<number> =>
-  onEachRepository(options, (plan, service) => takeBackup(plan, service, options));
+  onEachRepository(options, (plan, service) => (options.acceptLoss ? acceptLoss : takeBackup)(plan, service, options));
+
+async function acceptLoss(plan: ClusterPlan, service: BackupService) {
+  for (const [index, state] of (await readBackups(plan, service)).entries()) {
+    const { name, stanza } = plan.scopes[index]!;
+    if (state.lost) await containerOf(plan, backupContainerFor(plan, name, service)).run(["backup", "accept", stanza]);
+    const periods = state.lost?.periods.map(describePeriod).join(", ");
+    writeStdout(`${titleOf(state)}: ${periods ? `accepted the loss of ${periods}` : "nothing has vanished"}.\n`);
+  }
+}
 
 async function takeBackup(plan: ClusterPlan, service: BackupService, { stack, full, onlyProve }: BackupOptions) {
   if (service.kind === "second") writeStderr("The second repository:\n");
@@ -46,14 +68,29 @@ async function takeBackup(plan: ClusterPlan, service: BackupService, { stack, fu
   }
 }
 
-/** Lists the backups. Exit code 1 if the last attempt failed. */
+/** Lists the backups. Exit code 1 if the last attempt failed, or backups have vanished. */
 export async function backups(options: BackupOptions): Promise<number> {
   const scopes: ScopeBackups[] = [];
-  const code = await onEachRepository(options, async (plan, service) =>
-    scopes.push(...(await readBackups(plan, service))),
-  );
-  writeStdout(options.json ? `${JSON.stringify(scopes, null, 2)}\n` : scopes.map(render).join("\n"));
-  return scopes.some(({ fault }) => fault) ? 1 : code;
+  const texts: string[] = [];
+  const chosen = options.repositoryAt === undefined ? options : { repository: "first" as const, ...options };
+  const code = await onEachRepository(chosen, async (plan, service) => {
+    const found = await listRepository(plan, service, parseRepositoryTime(options.repositoryAt, service));
+    scopes.push(...found);
+    texts.push(...found.map((each) => render(each, plan.stack, service)));
+  });
+  writeStdout(options.json ? `${JSON.stringify(scopes, null, 2)}\n` : texts.join("\n"));
+  return scopes.some(({ fault, lost }) => fault || lost) ? 1 : code;
+}
+
+async function listRepository(plan: ClusterPlan, service: BackupService, repositoryAt?: string) {
+  const container = containerOf(plan, withKind("backup", service));
+  // Monthly backups outlast an upgrade.
+  const earlier = service.monthly ? scopesOfOtherVersions(await loadSpec(plan.stack)) : [];
+  const others = earlier.filter(({ stanza }) => !plan.scopes.some((each) => each.stanza === stanza));
+  if (repositoryAt) return readStoredBackups(container, service, [...plan.scopes, ...others], repositoryAt);
+  const current = await readBackups(plan, service);
+  if (others.length === 0 || current.some(({ fault }) => fault)) return current;
+  return [...current, ...(await readStoredBackups(container, service, others))];
 }
 
 /** One repository's failure does not keep `work` from the other. Returns the exit code. */
@@ -76,23 +113,30 @@ async function onEachRepository(
   return code;
 }
 
-function render(info: ScopeBackups): string {
+const titleOf = ({ scope, repository }: ScopeBackups) => `${scope}${repository ? ", second repository" : ""}`;
+
+function render(info: ScopeBackups, stack: string, service: BackupService): string {
   const now = Date.now();
-  const { scope, doing, fault, backups, damage } = info;
+  const { doing, fault, backups, monthly, periods, damage } = info;
+  const loss = describeLoss(info, stack, service);
+  const gaps = periods.slice(1).map(({ from }, index) => ({ from: periods[index]!.to, to: from }));
   const describeRestoreTest = ({ proof }: Backup) =>
     proof ? `${formatAgo(now, new Date(proof.at).toISOString())}, in ${proof.seconds} s` : "not yet";
-  const rows = backups.map((each) => [
+  const rows = [...monthly, ...backups].map((each) => [
     each.label,
-    each.kind,
-    formatMinute(each.endedAt),
+    monthly.includes(each) ? "monthly" : each.kind,
+    `${formatMinute(each.endedAt)}${monthly.includes(each) ? " only" : ""}`,
     formatBytes(each.bytes),
     formatBytes(each.storedBytes),
     describeRestoreTest(each),
   ]);
   const lines = [
-    `${scope}${info.repository ? ", second repository" : ""}:`,
+    `${titleOf(info)}:`,
     rows.length > 0 && textTable(["backup", "kind", "restorable from", "database", "stored", "restore test"], rows),
     describeRecoveryWindow(info, now),
+    monthly.length > 0 && "A monthly backup restores one moment: `restore --backup LABEL`, without --to.",
+    ...gaps.map((gap) => `Gap: ${describePeriod(gap)} cannot be restored.`),
+    loss && `Lost: ${loss.detail}.\nWhat to do: ${loss.remedy}`,
     ...damage.map((each) => `Damaged: ${each}`),
     doing && `Now: ${doing}`,
     fault && `The last attempt failed: ${fault}`,
@@ -105,7 +149,8 @@ function describeRecoveryWindow(info: ScopeBackups, now: number): string {
   const { fault, code, backups, restorableSince, newestWalAt, damage } = info;
   if (!restorableSince && backups.length > 0 && damage.length > 0)
     return "The current state can't be restored until a later backup passes its restore test; times before the damage may be restorable.";
-  if (!restorableSince) return `Nothing can be restored${fault ? " at the moment" : ""}.`;
+  if (!restorableSince)
+    return `Nothing${info.monthly.length > 0 ? " else" : ""} can be restored${fault ? " at the moment" : ""}.`;
   if (code === "other past") return "What the cluster writes now can't be restored.";
   if (fault && !backups.at(-1)?.proof)
     return "The recovery window is uncertain until a backup passes its restore test.";

@@ -1,23 +1,38 @@
+import { dirname } from "node:path/posix";
 import { type ClusterPlan, containersWithRole } from "../model/clusterPlan.ts";
+import { labels } from "../model/labels.ts";
 import { UserError } from "../util/userError.ts";
 import { containerOf, findUnreachableHosts } from "./clusterContainers.ts";
-import { type Container, ignoreUnreachableHost } from "./container.ts";
+import { type Container, ignoreNotFound, ignoreUnreachableHost } from "./container.ts";
 import { JobContainer } from "./job.ts";
 
 /** A small JSON file, of which each database host has a copy. */
 export interface HostRecord {
   /** The path in an arbiter's container. */
   readonly file: string;
-  /** The volume of that file's folder, if the arbiter mounts it read-only. */
-  readonly readOnlyVolume?: string;
+  /** The volume of that file's folder, if the arbiter mounts it read-only or not at all. */
+  readonly volume?: string;
   /** Whether a write syncs the whole file system, which takes long on a busy host. */
   readonly syncsFileSystem?: boolean;
 }
 
 /** The copies on the reachable hosts, by arbiter. An arbiter need not be running. */
-export async function readHostRecords(plan: ClusterPlan, { file }: HostRecord): Promise<Map<string, string>> {
+export const readHostRecords = (plan: ClusterPlan, { file }: HostRecord): Promise<Map<string, string>> =>
+  readOnEachHost(plan, (arbiter) => arbiter.readFile(file));
+
+/** The same for a volume that the arbiters do not mount. */
+export const readUnmountedRecords = (plan: ClusterPlan, { file, volume }: HostRecord): Promise<Map<string, string>> =>
+  readOnEachHost(plan, async (arbiter) => {
+    const info = await arbiter.inspect();
+    if (!info || !(await arbiter.engine.getVolume(volume!).inspect().catch(ignoreNotFound))) return undefined;
+    const options = { stack: plan.stack, purpose: "record", image: info.Image, volumes: { [dirname(file)]: volume! } };
+    await using job = await JobContainer.start(options, arbiter.engine);
+    return await job.container.readFile(file);
+  });
+
+async function readOnEachHost(plan: ClusterPlan, read: (arbiter: Container) => Promise<string | undefined>) {
   const reads = (await findArbiters(plan)).map(async (name) => {
-    const text = await containerOf(plan, name).readFile(file).catch(ignoreUnreachableHost);
+    const text = await read(containerOf(plan, name)).catch(ignoreUnreachableHost);
     return text ? [[name, text] as const] : [];
   });
   return new Map((await Promise.all(reads)).flat());
@@ -39,7 +54,7 @@ cat > "$1.new"; [ "$(wc -c < "$1.new")" = "$2" ]; sync "$1.new"; mv "$1.new" "$1
  */
 export async function writeHostRecord(
   plan: ClusterPlan,
-  { file, readOnlyVolume, syncsFileSystem }: HostRecord,
+  { file, volume, syncsFileSystem }: HostRecord,
   text: string,
   revision?: number,
 ): Promise<boolean> {
@@ -53,10 +68,14 @@ export async function writeHostRecord(
   const write = async (arbiter: Container) => {
     const info = await arbiter.inspect();
     if (!info) return false; // the `up` that creates the container writes its copy
-    if (info.State.Status === "running" && !readOnlyVolume) await writeIn(arbiter);
+    if (info.State.Status === "running" && !volume) await writeIn(arbiter);
     else {
-      const folder = file.slice(0, file.lastIndexOf("/"));
-      const mounts = readOnlyVolume ? { volumes: { [folder]: readOnlyVolume } } : { beside: arbiter.name };
+      // Docker would create a missing volume without labels.
+      const own = Object.entries(info.Config.Labels).filter(
+        ([name]) => name === labels.stack || name === labels.project,
+      );
+      if (volume) await arbiter.engine.createVolume({ Name: volume, Labels: Object.fromEntries(own) });
+      const mounts = volume ? { volumes: { [dirname(file)]: volume } } : { beside: arbiter.name };
       const options = { stack: plan.stack, purpose: "record", image: info.Image, ...mounts };
       await using job = await JobContainer.start(options, arbiter.engine);
       await writeIn(job.container);

@@ -88,6 +88,8 @@ function describeRecovery(
   const { state = "drained" } = containers[withKind("backup", backupService ?? {})] ?? {};
   const stopped = "no backups are taken and no WAL is archived, so point-in-time recovery does not cover new commits";
   if (state === "unknown") return `While host ${host} is down, ${stopped}`;
+  const dropped = findings.find(({ code }) => code === "dropped");
+  if (dropped) return `Point-in-time recovery has a gap: ${headlineOf(dropped)}`;
   if (state === "drained") return `While host ${host} is drained, ${stopped}`;
   if (state !== "running") return `Without the backup container, ${stopped}`;
   if ("noAnswer" in backups || backups.some(({ isScanning }) => isScanning)) return recoveryUnknown;

@@ -53,7 +53,8 @@ RUN groupadd --system --gid 999 postgres \
  && rm -f /etc/apt/sources.list.d/pgdg-archive.list \
  && rm -rf /var/lib/apt/lists/* /var/lib/postgresql/* /var/lib/etcd /var/cache/apt/* /var/log/apt /var/log/dpkg.log \
  && install -d -o postgres -g postgres -m 0700 \
-      /var/lib/postgresql /var/lib/etcd /var/lib/pgbackrest /etc/postgres-cluster /run/postgres-cluster /run/postgresql /usr/local/share/trial \
+      /var/lib/postgresql /var/lib/etcd /var/lib/pgbackrest /etc/postgres-cluster /etc/postgres-cluster/secrets \
+      /run/postgres-cluster /run/postgresql /usr/local/share/trial \
  && for program in arbiter backup clone node notify pool reconnect seed survey; do \
       ln -s "../lib/postgres-cluster/$program.py" "/usr/local/bin/$program"; \
     done

@@ -208,6 +208,20 @@ export const dockerCommandOnHost = (host: HostSpec | undefined, command: string,
 /** The volume of the backup repository. Like the nodes' data, it is retained when the stack is destroyed. */
 export const backupsVolume = (stack: string): string => `${stack}-backups`;
 
+/** On each database host: the volume of `secretsFolder`. */
+export const backupSecretsVolume = (stack: string): string => `${stack}-backup-secrets`;
+
+/** On each database host: the volume with the copy of Pulumi's state. No container of the cluster mounts it. */
+export const stateVolume = (stack: string): string => `${stack}-state`;
+
+/** The volumes that belong to no single container. `up` can fill all of them again. */
+export const commonVolumes = ({ stack, configVolume, aliveVolume }: ClusterPlan): string[] => [
+  configVolume,
+  aliveVolume,
+  backupSecretsVolume(stack),
+  stateVolume(stack),
+];
+
 /** For each repository, the container that has the backups of the cluster's PostgreSQL version. */
 export const repositoryContainers = ({ backups }: Pick<ClusterSpec, "backups">): string[] =>
   backups ? ["backup", ...(backups.second ? ["backup-second"] : [])] : [];

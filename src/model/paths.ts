@@ -24,6 +24,9 @@ export const paths = {
   socketDirectory: "/run/postgresql",
 } as const;
 
+/** The folder in `paths.config` with the repositories' secrets. It is a volume that only backup containers mount: see ADR 0107. */
+export const secretsFolder = "secrets";
+
 /** The DNS domain of all containers in the Docker network. One wildcard certificate covers it. */
 export const domain = "cluster.internal";
 /** A container's host name in the Docker network: `pg-1.cluster.internal`. */

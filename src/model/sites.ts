@@ -20,7 +20,7 @@ export const siteOf = ({ hosts }: Hosts, { host }: Pick<Placed, "host">): string
   findHost(hosts, host)?.site;
 
 /** Those of `all` that are on the same site as `one`. */
-export const onSameSite = <T extends Placed>(spec: Hosts, one: Placed, all: readonly T[]): T[] =>
+export const onSameSite = <T extends Placed>(spec: Hosts, one: Pick<Placed, "host">, all: readonly T[]): T[] =>
   all.filter((each) => siteOf(spec, each) === siteOf(spec, one));
 
 /** Groups names of containers by site. Without two sites there is one group, which also has the names that are not declared. */

@@ -22,12 +22,14 @@ export interface Alert {
   readonly below?: number;
   /** Seconds for which the condition must hold before Prometheus fires (`for`). `status` reports the current state. */
   readonly lasts?: number;
+  /** Set if something is lost for good. A notification is then sent at once, since the condition may not last. */
+  readonly isLoss?: true;
   readonly unit: Unit | undefined;
   /** The summary. Placeholders: any `{label}`, `{value}`, and the commands `{psql}` and `{log}` for the affected container. */
   readonly says: string;
   readonly remedy: string;
   /** A more specific remedy for `status`, which knows the stack file. */
-  readonly remedyFor?: (plan: ClusterPlan, labels: Readonly<Record<string, string>>) => string;
+  readonly remedyFor?: (plan: ClusterPlan, labels: Readonly<Record<string, string>>) => string | undefined;
 }
 
 /** By alert name. A rule without a remedy refers the operator to `status`, so a rule with a `metric` needs one. */
@@ -79,6 +81,11 @@ const sessionPoolFull =
   "in session mode, each connected client holds one of `pooling.size` connections: raise `pooling.size`, or make the application's pool smaller";
 const transactionPoolFull =
   "in transaction mode, end the long transactions that `pg_stat_activity` shows, or raise `pooling.size`, and the role's `connectionLimit` if it has one. If the sessions are `idle`, a failed `COPY` is holding them: see docs/how-to/connection-pooling.md";
+
+function undrainBackupHost({ stack, backups, drained }: ClusterPlan): string | undefined {
+  const host = drained?.find(({ name }) => name === backups?.host)?.name;
+  return host && `the repository's host is drained: ${commandLine("undrain")} --stack ${stack} --host ${host}`;
+}
 
 /** Clients cannot write. */
 const critical: Rules = {
@@ -275,12 +282,29 @@ const warnings: Rules = {
     above: 0.5,
     says: "the WAL that waits to be archived has reached {value} of its limit; at 100 %, it is dropped, and point-in-time recovery gets a gap",
     remedy: "if archiving fails, the node's log says why: {log}. If it is only slow, raise `backups.processes`",
+    remedyFor: undrainBackupHost,
+  },
+  PostgresWalDropped: {
+    check: "archive",
+    metric: "archive_dropped_files",
+    above: 0,
+    isLoss: true,
+    says: "{instance} has dropped {value} WAL files, because the archive queue was over its limit: changes since {since} cannot be restored until the next backup has finished",
+    remedy: `undrain or start the backup host, or repair what the node's log reports: {log}. Then: ${commandLine("backup")} --stack {cluster}`,
+    remedyFor: undrainBackupHost,
+  },
+  PostgresBackupsLost: {
+    check: "backup",
+    expression: `${prefix}backup_lost`,
+    above: 0,
+    isLoss: true,
+    says: "backups or WAL of {stanza} have vanished from the repository of {instance}: {since} to {until} can no longer be restored",
   },
   PostgresArchiveGap: {
     check: "archive",
     expression: `${prefix}archive_gap`,
     above: 0,
-    says: "the WAL archive of {stanza} has a gap: later changes cannot be restored until the next backup has finished",
+    says: "the WAL archive of {stanza} has a gap: changes since {since} cannot be restored until the next backup has finished",
   },
   PostgresBackupFails: {
     check: "backup",

@@ -10,7 +10,7 @@ import {
 } from "../docker/clusterContainers.ts";
 import { deleteAllCopies } from "../features/copies/copies.ts";
 import { isMultiHost, nameOnHost } from "../model/addresses.ts";
-import { type ClusterPlan, clientScope, containersWithRole } from "../model/clusterPlan.ts";
+import { type ClusterPlan, clientScope, commonVolumes, containersWithRole } from "../model/clusterPlan.ts";
 import { stackConfigPath } from "../model/clusterSpec.ts";
 import { planCluster } from "../plan/planCluster.ts";
 import { loadSpecFromFile } from "../plan/stackFile/fromFile.ts";
@@ -132,8 +132,7 @@ async function forgetResources(prepared: Prepared, plan: ClusterPlan, engines: r
   const { stack } = plan;
   await refuseAttachedContainers(stack, engines);
   const removed = await forgetStack(prepared, stack, engines, [
-    plan.configVolume,
-    plan.aliveVolume,
+    ...commonVolumes(plan),
     ...containersWithRole(plan, "arbiter").map(({ keeps }) => keeps!.volume),
   ]);
   writeStdout(`Removed ${removed.join(", ") || "nothing"}, and Pulumi's state of stack ${stack}.\n`);

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { refuseUnreachableHosts } from "../features/clientHosts/lockout.ts";
+import { refuseHostsWithOldFiles } from "../features/clientHosts/lockout.ts";
 import { refuseDrainedHosts } from "../features/drain/preflight.ts";
 import { verify } from "../health/verify.ts";
 import type { ClusterPlan } from "../model/clusterPlan.ts";
@@ -62,7 +62,7 @@ export async function rotate(options: RotateOptions): Promise<number> {
 }
 
 async function refuseLockout({ finish, allowLockout }: RotateOptions, plan: ClusterPlan): Promise<void> {
-  if (finish && !allowLockout) await refuseUnreachableHosts(plan, "the new CA and its certificates");
+  if (finish && !allowLockout) await refuseHostsWithOldFiles(plan, "the new CA and its certificates");
 }
 
 /** Verifies the cluster before the stack file is edited. */

@@ -1,6 +1,6 @@
 import { hostname } from "node:os";
-import { readHostRecords, writeHostRecord } from "../docker/hostRecord.ts";
-import type { ClusterPlan } from "../model/clusterPlan.ts";
+import { readHostRecords, readUnmountedRecords, writeHostRecord } from "../docker/hostRecord.ts";
+import { type ClusterPlan, stateVolume } from "../model/clusterPlan.ts";
 import { paths } from "../model/paths.ts";
 import { commandLine } from "../util/commandLine.ts";
 import { runCommand } from "../util/subprocess.ts";
@@ -10,7 +10,7 @@ import { lacksPassphrase, passphraseAdvice } from "./passphrase.ts";
 import type { RecordedResource } from "./state.ts";
 import { withoutResources } from "./unreachableHosts.ts";
 
-/** A cluster's part of Pulumi's state, with its secrets in plain text. Each arbiter's volume has one, for `adopt`: see ADR 0098. */
+/** A cluster's part of Pulumi's state, with its secrets in plain text. Each database host has one, for `adopt`: see ADR 0098. */
 export interface StateCopy {
   /** The copy with the highest revision counts. */
   readonly revision: number;
@@ -21,18 +21,32 @@ export interface StateCopy {
   readonly resources: readonly RecordedResource[];
 }
 
-/** An in-place restore empties this volume, except for hidden files. */
-const record = { file: `${paths.etcd}/.pulumi-state.json` };
+const copyRecord = ({ stack }: ClusterPlan) => ({ file: `${paths.etcd}/state.json`, volume: stateVolume(stack) });
 
-/** `arbiter`: the container that has this copy. Its content is not checked here: `adopt` does that. */
+/**
+ * Says who has saved the copy, and has no secrets: of `resources`, only an adopted id. Earlier releases have the whole copy here.
+ * An in-place restore empties this volume, except for hidden files.
+ */
+const headerRecord = { file: `${paths.etcd}/.pulumi-state.json` };
+type Header = Omit<StateCopy, "cluster" | "resources"> & {
+  readonly resources: readonly Pick<RecordedResource, "id">[];
+};
+
+const newestFirst = (texts: Iterable<readonly [arbiter: string, text: string]>) =>
+  [...texts].map(([arbiter, text]) => ({ ...JSON.parse(text), arbiter })).toSorted((a, b) => b.revision - a.revision);
+
+const readHeader = async (plan: ClusterPlan): Promise<Header | undefined> =>
+  newestFirst(await readHostRecords(plan, headerRecord))[0];
+
+/** `arbiter`: the container on the host that has this copy. Its content is not checked here: `adopt` does that. */
 export async function readStateCopy(
   plan: ClusterPlan,
 ): Promise<(StateCopy & { readonly arbiter: string }) | undefined> {
-  const copies = [...(await readHostRecords(plan, record))].map(([arbiter, text]) => ({
-    ...JSON.parse(text),
-    arbiter,
-  }));
-  return copies.toSorted((a, b) => b.revision - a.revision)[0];
+  const records = await Promise.all([
+    readUnmountedRecords(plan, copyRecord(plan)),
+    readHostRecords(plan, headerRecord),
+  ]);
+  return newestFirst(records.flatMap((each) => [...each])).find(({ cluster }) => cluster !== undefined);
 }
 
 /** The stack's current resources, with their secrets. */
@@ -52,16 +66,14 @@ export async function saveStateCopy(
 ): Promise<void> {
   const cluster = state.find(({ urn }) => urn.endsWith(`postgres-cluster:index:PostgresCluster::${name}`))?.urn;
   if (!cluster) return;
-  const revision = ((await readStateCopy(plan))?.revision ?? 0) + 1;
-  const copy: StateCopy = {
-    revision,
-    machine: hostname(),
-    savedAt: Date.now(),
-    cluster,
-    resources: selectCluster(state, cluster),
-  };
-  if (!(await writeHostRecord(plan, record, JSON.stringify(copy))))
+  const resources = selectCluster(state, cluster);
+  const saved = { revision: ((await readHeader(plan))?.revision ?? 0) + 1, machine: hostname(), savedAt: Date.now() };
+  const copy: StateCopy = { ...saved, cluster, resources };
+  if (!(await writeHostRecord(plan, copyRecord(plan), JSON.stringify(copy))))
     throw new UserError(`No reachable host has an arbiter of ${plan.stack} to keep the copy.`);
+  const { id } = resources.find((each) => adoptionSuffix.test(each.id ?? "")) ?? {};
+  const header: Header = { ...saved, resources: id ? [{ id }] : [] };
+  await writeHostRecord(plan, headerRecord, JSON.stringify(header));
 }
 
 /** The URNs of a resource and its descendants. In a state, parents precede their children. */
@@ -100,7 +112,7 @@ export async function describeLaterAdoption(
   plan: ClusterPlan,
   state: readonly RecordedResource[],
 ): Promise<string | undefined> {
-  const copy = await readStateCopy(plan);
+  const copy = await readHeader(plan);
   const [suffix] = copy?.resources.flatMap(({ id = "" }) => adoptionSuffix.exec(id) ?? []) ?? [];
   if (!copy || !suffix || state.some(({ id }) => id?.endsWith(suffix))) return undefined;
   return `Another checkout has adopted ${plan.stack}, and last worked on it at ${formatMinute(copy.savedAt)}, on ${copy.machine}. This checkout could undo its changes.

@@ -18,8 +18,11 @@ import { findProgramSpec } from "./programSpec.ts";
 
 /** Plans the cluster from its stack file. A cluster of a user's own program has none, so its plan comes from the cluster record. */
 export async function loadPlan(stack: string): Promise<ClusterPlan> {
-  return planCluster(await (hasStackFile(stack) ? loadSpecFromFile(projectDir, stack) : loadProgramSpec(stack)));
+  return planCluster(await loadSpec(stack));
 }
+
+export const loadSpec = (stack: string): Promise<ClusterSpec> =>
+  hasStackFile(stack) ? loadSpecFromFile(projectDir, stack) : loadProgramSpec(stack);
 
 /** False for a cluster that a user's own program declares. */
 export const hasStackFile = (name: string): boolean => listStacks(projectDir).includes(name);

@@ -8,15 +8,31 @@ const repositoryOption = (byDefault: string) =>
     "second",
   ]);
 
+const repositoryAtOption = new Option(
+  "--repository-at <time>",
+  "read a bucket with versioning as it was at this time, before its backups were deleted",
+);
+
 /** Adds the commands that back up, restore and import data. */
 export function addDataCommands({ stackVerb, done, onCluster }: Cli): void {
   stackVerb("backup", "Take a backup now, and run a restore test on it.", "0 taken and tested; 1 failed.")
     .option("--full", "take a full backup (default: a differential one)")
     .option("--only-prove", "take no backup; only repeat the restore test of the newest one")
+    .addOption(
+      new Option(
+        "--accept-loss",
+        "take no backup; accept that backups have vanished, so that `status` passes again",
+      ).conflicts(["full", "onlyProve"]),
+    )
     .addOption(repositoryOption("both"))
     .action(onCluster(async () => (await import("../backups.ts")).backup));
-  stackVerb("backups", "List the backups and the recovery window.", "0; 1 if the last attempt failed.")
-    .addOption(repositoryOption("both"))
+  stackVerb(
+    "backups",
+    "List the backups and the recovery window.",
+    "0; 1 if the last attempt failed, or backups have vanished.",
+  )
+    .addOption(repositoryOption("both; with --repository-at, first"))
+    .addOption(repositoryAtOption)
     .addOption(jsonOption)
     .action(onCluster(async () => (await import("../backups.ts")).backups));
   stackVerb(
@@ -25,12 +41,16 @@ export function addDataCommands({ stackVerb, done, onCluster }: Cli): void {
     "0 restored and verified; 1 failed, or refused.",
   )
     .option("--as <stack>", "restore into a new stack; the current cluster is not touched")
+    .option(
+      "--local",
+      "with --as: one node on this machine's Docker Engine; needs no host of the stack, and only reads the backups",
+    )
     .option("--in-place", "restore into the current cluster; its data is kept aside")
     .addOption(
       new Option(
         "--database <name>",
         "only this database, into the running cluster; without --to, as it was when it was dropped",
-      ).conflicts(["as", "inPlace", "takeOver", "postgres"]),
+      ).conflicts(["as", "local", "inPlace", "takeOver", "postgres"]),
     )
     .option("--take-over", "with --in-place: confirm that the other cluster that wrote these backups is gone for good")
     .addOption(yesOption)
@@ -43,8 +63,12 @@ export function addDataCommands({ stackVerb, done, onCluster }: Cli): void {
       "with --as: use this version's backups (default: the version in use at the target)",
       Number,
     )
-    .option("--backup <label>", "the backup to start from (default: the last one before the target)")
+    .option(
+      "--backup <label>",
+      "the backup to start from, or the monthly backup to restore (default: the last one before the target)",
+    )
     .addOption(repositoryOption("first"))
+    .addOption(repositoryAtOption)
     .action(async ({ stack, ...options }) => {
       if (options.database !== undefined) {
         const { restoreDatabase } = await import("../../operations/restore/restoreDatabase.ts");

@@ -2,7 +2,7 @@ import { hash } from "node:crypto";
 import { basename } from "node:path";
 import type { FileEntry } from "../../docker/container.ts";
 import type { JobContainer } from "../../docker/job.ts";
-import { paths } from "../../model/paths.ts";
+import { paths, secretsFolder } from "../../model/paths.ts";
 import { imageComment } from "../../observe/deployment.ts";
 
 type TextFile = Extract<FileEntry, { text: string }>;
@@ -19,13 +19,16 @@ export interface FileComparison {
 
 const separator = "--- last loaded:";
 
+/** Such a file has no recorded checksum: other containers cannot check it, and could guess a passphrase from it. */
+export const isBackupSecret = (path: string): boolean => path.startsWith(`${secretsFolder}/`);
+
 /** `job` must have the config volume mounted. */
 export async function compareFiles(job: JobContainer, declared: readonly TextFile[]): Promise<FileComparison> {
   const script = `cd ${paths.config} && find . -type f -exec sha256sum {} + && echo "${separator}" && cat ${paths.checksums} 2>&-; true`;
   const [currentSums = "", loadedSums = ""] = (await job.run(["sh", "-c", script])).split(separator);
   const [present, loaded] = [parseHashes(currentSums), parseHashes(loadedSums)];
   const changed = declared.filter((file) => present.get(file.path) !== hashOf(file));
-  const unread = declared.filter((file) => loaded.get(file.path) !== hashOf(file));
+  const unread = declared.filter((file) => !isBackupSecret(file.path) && loaded.get(file.path) !== hashOf(file));
   return {
     present: [...present.keys()].filter((path) => !paths.checksums.endsWith(`/${path}`)),
     changed,
@@ -47,7 +50,7 @@ export async function recordLoadedFiles(
   declared: readonly TextFile[],
   image: string,
 ): Promise<void> {
-  const lines = declared.map((file) => `${hashOf(file)}  ${file.path}\n`);
+  const lines = declared.filter(({ path }) => !isBackupSecret(path)).map((file) => `${hashOf(file)}  ${file.path}\n`);
   const text = `${imageComment}${image}\n${lines.join("")}`;
   await replaceFiles(job, [{ path: basename(paths.checksums), text, mode: 0o600 }]);
 }

@@ -63,7 +63,7 @@ export const allowingOnly = (networks: readonly string[]): ProxyOptions => ({
 export function renderHaproxy(listeners: readonly Listener[], at?: At, options: ProxyOptions = forClients): string {
   const server = (node: string) =>
     at
-      ? `  server ${node} ${hostAndPort(at(node, "postgres"))} port ${at(node, "role").port}\n`
+      ? `  ${serverLine(node, at(node, "postgres"))}port ${at(node, "role").port}\n`
       : `  server ${node} ${internalHostName(node)}:5432\n`;
   const downInterval = (listener: string) => (options.seeksPrimary && listener === "primary" ? " downinter 500ms" : "");
   const section = ({ name, internal, role, nodes, remoteHosts }: Listener) => `
@@ -98,6 +98,9 @@ defaults
   timeout tunnel 7d
 ${["cli", "srv"].map((side) => `  option ${side}tcpka\n${keepaliveOf(side)}`).join("")}${at ? "" : resolvers}${listeners.map(section).join("")}`;
 }
+
+/** The start of the line by which a proxy on one of several hosts reaches a node. */
+export const serverLine = (node: string, address: Address): string => `server ${node} ${hostAndPort(address)} `;
 
 /** An earlier release's image lacks the action, and reads this file until `up` has replaced its container. */
 const confirmStandby = `

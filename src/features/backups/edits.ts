@@ -1,8 +1,20 @@
 import { type Change, change, type Declared, difference } from "../../model/change.ts";
 import { formatNumber } from "../../model/keys/parameters.ts";
+import { pluralize } from "../../util/units.ts";
 import { type BackupsSpec, locationOf } from "./keys.ts";
 
 const encryptionRefusal = "the encryption of an existing repository cannot be changed: choose another folder or path";
+
+function monthlyEdits(key: string, old = 0, current = 0): readonly Change[] {
+  const which =
+    current === 0 ? "all monthly backups" : `the monthly backups from before the last ${pluralize(current, "month")}`;
+  return change(
+    "reload",
+    difference(key, old, current),
+    [],
+    current < old && `${which} are lost: the next backup deletes them`,
+  );
+}
 
 function secondEdits(
   { second: old, encrypted: was }: BackupsSpec,
@@ -21,6 +33,7 @@ function secondEdits(
       [],
       second.days < old.days && "older backups are removed",
     ),
+    ...monthlyEdits("backups.second.monthly", old.monthly, second.monthly),
     ...change(
       "reload",
       difference("", old.repository.s3, second.repository.s3).map(() => "the connection settings of the second bucket"),
@@ -52,6 +65,7 @@ export function edits(
       !current.repository.s3 && movedWarning,
     ),
     ...change("reload", days, [], current.days < old.days && "older backups are removed"),
+    ...monthlyEdits("backups.monthly", old.monthly, current.monthly),
     ...change("refused", encrypted, [], encryptionRefusal),
     ...change("reload", [
       ...difference("backups.full", old.full, current.full),

@@ -1,6 +1,9 @@
 import { archiveSlot, secondArchiveSlot } from "../../cluster/config/settings.ts";
-import type { ClusterPlan } from "../../model/clusterPlan.ts";
+import { hostAndPort } from "../../model/addresses.ts";
+import { type ClusterPlan, containersWithRole } from "../../model/clusterPlan.ts";
 import type { AddressResolver, Feature } from "../../model/feature.ts";
+import { secretsFolder } from "../../model/paths.ts";
+import { onSameSite } from "../../model/sites.ts";
 import { edits } from "./edits.ts";
 import { keys, read } from "./keys.ts";
 import {
@@ -62,7 +65,7 @@ export const backups: Feature = {
       repositoriesOf(spec)
         .map(namesOf)
         .map(({ config, secretKey }) => [
-          `${config}/secrets/secrets.conf`,
+          `${secretsFolder}/${config}.conf`,
           renderSecrets(secrets.backupPassphrase, secrets[secretKey]),
         ]),
     ),
@@ -83,7 +86,9 @@ function scheduleFiles(plan: ClusterPlan, service: BackupService, at: AddressRes
   const byContainer = Map.groupBy(plan.scopes, ({ name }) => backupContainerFor(plan, name, service));
   const files = [...byContainer].map(([container, scopes]) => {
     const tester = !service.kind && testerOf(plan, container);
+    const arbiters = onSameSite(plan, service, containersWithRole(plan, "arbiter"));
     const others = {
+      etcd: arbiters.map(({ name }) => `https://${hostAndPort(at(name, "etcd"))}`),
       ...(tester && { tester: at(tester, "archive") }),
       ...(service.kind === "standby" && { main: at(backupContainerFor(plan, scopes[0]!.name), "archive") }),
     };

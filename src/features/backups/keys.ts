@@ -52,6 +52,8 @@ const s3 = {
   },
 } satisfies Keys;
 
+const monthsSchema = wholeNumber(0, 1200, "0 to 1200");
+
 const second = {
   host: {
     text: "The host that runs its backup container.",
@@ -61,6 +63,7 @@ const second = {
   folder: { text: "Folder on that host. Either this or `s3` is required.", schema: folderSchema },
   s3: { text: "An S3-compatible bucket.", keys: s3 },
   days: { text: "Retention in days.", schema: wholeNumber(1, 9999, "1 to 9999"), otherwise: "`backups.days`" },
+  monthly: { text: "Months with a monthly backup.", schema: monthsSchema, otherwise: "`backups.monthly`" },
 } satisfies Keys;
 
 export const keys = {
@@ -93,6 +96,11 @@ export const keys = {
         text: "Retention in days: how far back point-in-time recovery is possible.",
         schema: wholeNumber(1, 9999, "1 to 9999"),
         default: 7,
+      },
+      monthly: {
+        text: "Beyond `days`, keeps one full backup of each of this many past months. Such a backup restores only the moment at which it ended.",
+        schema: monthsSchema,
+        otherwise: "none",
       },
       maxQueue: {
         text: "How much WAL the primary keeps while archiving fails. Beyond this size, the queue is dropped, and point-in-time recovery has a gap until the next backup. A declared size must fit on each node's disk.",
@@ -135,7 +143,7 @@ export interface BackupsSpec extends Omit<Values<typeof keys.backups.keys>, "ena
   /** A folder on the host, an S3 bucket, or else a Docker volume. */
   readonly repository: { readonly folder?: string; readonly s3?: Values<typeof s3> };
   readonly restoreTest?: RestoreTestSpec;
-  readonly second?: Pick<BackupsSpec, "repository" | "host" | "days">;
+  readonly second?: Pick<BackupsSpec, "repository" | "host" | "days" | "monthly">;
   /** Whether the secret `backupPassphrase` is set. */
   readonly encrypted: boolean;
 }
@@ -165,7 +173,7 @@ export function read(
   };
   const first = readRepository(given, { folder, host }, "s3SecretKey");
   const readSecond = (section: Section<typeof second>) => {
-    const { days = schedule.days, ...place } = section.values();
+    const { days = schedule.days, monthly = schedule.monthly, ...place } = section.values();
     const other = readRepository(
       section,
       { host: hosts.find(({ name }) => name !== host)?.name ?? host, ...place },
@@ -175,7 +183,7 @@ export function read(
       given.refuse("second", "has no location", "`folder` or `s3`");
     else if (locationOf(other) === locationOf(first) && (other.repository.s3 || other.host === host))
       given.refuse("second", "is in the same place as the first repository", "another folder, bucket or path");
-    return { second: { ...other, days } };
+    return { second: { ...other, days, ...(monthly !== undefined && { monthly }) } };
   };
   const other = given.get("second") !== undefined && readSecond(given.section("second"));
   const encrypted = secure.includes("backupPassphrase");

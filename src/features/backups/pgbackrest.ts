@@ -76,6 +76,7 @@ export function renderRepository(service: BackupService): string {
     repository: { s3 },
     encrypted,
     days,
+    monthly,
     processes,
   } = service;
   return asIni({
@@ -97,8 +98,9 @@ export function renderRepository(service: BackupService): string {
       ...(encrypted && { "repo1-cipher-type": "aes-256-cbc" }),
       "repo1-bundle": "y",
       "repo1-block": "y",
-      "repo1-retention-full-type": "time",
-      "repo1-retention-full": days,
+      // pgBackRest would expire the monthly backups too, so the backup program then expires all of them itself.
+      "repo1-retention-full-type": monthly ? "count" : "time",
+      "repo1-retention-full": monthly ? 9_999_999 : days,
       ...(processes && { "process-max": processes }),
       "backup-standby": "prefer",
       "start-fast": "y",
@@ -139,13 +141,16 @@ export function renderServers(plan: ClusterPlan, service: BackupService, at: Add
   return asIni(Object.fromEntries(sections));
 }
 
-/** Renders the schedule for the backup program in the image. */
-export const renderSchedule = (
-  { full, differential, restoreTest }: BackupsSpec,
+/** Renders the schedule for the backup program in the image. `others`: the containers that it works with. */
+export function renderSchedule(
+  { full, differential, restoreTest, days, monthly }: BackupsSpec,
   scopes: readonly ScopePlan[],
-  others: { readonly tester?: Address; readonly main?: Address },
-): string =>
-  `${JSON.stringify({ full, differential, test: restoreTest?.schedule, ...others, stanzas: scopes.map(({ stanza }) => stanza) }, null, 2)}\n`;
+  others: { readonly tester?: Address; readonly main?: Address; readonly etcd: readonly string[] },
+): string {
+  const stanzas = scopes.map(({ stanza }) => stanza);
+  const schedule = { full, differential, test: restoreTest?.schedule, days, monthly, ...others, stanzas };
+  return `${JSON.stringify(schedule, null, 2)}\n`;
+}
 
 type Ini = Readonly<Record<string, Readonly<Record<string, string | number>>>>;
 

@@ -7,7 +7,8 @@ import type { HostSpec } from "../../model/clusterSpec.ts";
 import { paths } from "../../model/paths.ts";
 import { Refusal } from "../../util/userError.ts";
 
-export const isOfSecondRepository = ({ path }: FileEntry): boolean => /^backup-second\/(?!conf\.d\/servers)/.test(path);
+export const isOfSecondRepository = ({ path }: FileEntry): boolean =>
+  /^(secrets\/)?backup-second\b(?!\/conf\.d\/servers)/.test(path);
 
 /** Tries new settings for the second repository's bucket from its `host`, before any container gets them. */
 export async function refuseUnusableBucket(stack: string, image: string, host: HostSpec, all: readonly FileEntry[]) {

@@ -1,8 +1,10 @@
 import { containerOf } from "../../docker/clusterContainers.ts";
-import { ignoreUnreachableHost } from "../../docker/container.ts";
+import { type Container, ignoreUnreachableHost } from "../../docker/container.ts";
 import { Shell } from "../../docker/shell.ts";
-import type { ClusterPlan } from "../../model/clusterPlan.ts";
+import type { ClusterPlan, ScopePlan } from "../../model/clusterPlan.ts";
+import { formatMinute } from "../../util/units.ts";
 import { UserError } from "../../util/userError.ts";
+import { backupProgram } from "./runRestore.ts";
 import { type BackupService, backupContainerFor, withKind } from "./services.ts";
 
 /** The backup state of one scope, as `backups --json` prints it. Times are in milliseconds since the epoch, sizes in bytes. */
@@ -19,6 +21,16 @@ export interface ScopeBackups {
   readonly failures: number;
   /** Oldest first. */
   readonly backups: readonly Backup[];
+  /** Full backups from before the recovery window, each of which restores only its own end. */
+  readonly monthly: readonly Backup[];
+  /** What can be restored, apart from the monthly backups. Between two periods, WAL is missing. */
+  readonly periods: readonly Period[];
+  /** What could be restored until backups or WAL vanished, unless that loss was accepted. The last scan that missed nothing was at `intactAt`. */
+  readonly lost?: { readonly periods: readonly Period[]; readonly intactAt: number };
+  /** Set if etcd has not told the backup container what the repository used to have. */
+  readonly isLossUnknown?: true;
+  /** For a bucket whose key may ask: what keeps objects that are deleted. */
+  readonly protection?: "locked" | "versioned" | "none";
   /** The start of the point-in-time recovery window; undefined if there is no such window. */
   readonly restorableSince?: number;
   /** Set if no primary answered at the last scan, so that WAL may be missing after `newestWal`. */
@@ -30,6 +42,11 @@ export interface ScopeBackups {
   /** The newest file in the WAL archive. */
   readonly newestWal?: string;
   readonly newestWalAt?: number;
+}
+
+export interface Period {
+  readonly from: number;
+  readonly to: number;
 }
 
 /** Failures that need an operator. The backup program in the image reports these codes. */
@@ -101,48 +118,77 @@ export const hasService = (plan: ClusterPlan, service: Pick<BackupService, "kind
 export async function readBackups(plan: ClusterPlan, chosen?: BackupService): Promise<readonly ScopeBackups[]> {
   if (!plan.backups) return [];
   const service = chosen ?? (await findActiveService(plan));
-  const list = async (name: string): Promise<Readonly<Record<string, StanzaInfo>>> => {
-    const container = containerOf(plan, name);
-    const { exitCode, stdout, stderr } = await Shell.in(container).run(`timeout ${listTimeoutSeconds} backup list`);
-    if (exitCode === timeoutExitCode)
-      throw new UserError(`${container.name}: no answer from the repository in ${listTimeoutSeconds} s`);
-    if (exitCode !== 0) throw new UserError(`${container.name}: ${stderr.trim()}`);
-    return JSON.parse(stdout);
-  };
   const names = new Set(plan.scopes.map(({ name }) => backupContainerFor(plan, name, service)));
   const lists = [...names].map((name) =>
-    list(name).catch((error) => Promise.reject(Object.assign(error, { failedContainer: name }))),
+    listIn(containerOf(plan, name), ["backup", "list"], listTimeoutSeconds).catch((error) =>
+      Promise.reject(Object.assign(error, { failedContainer: name })),
+    ),
   );
   const byStanza: Readonly<Record<string, StanzaInfo>> = Object.assign({}, ...(await Promise.all(lists)));
-  return plan.scopes.map(({ name, stanza }) => {
-    const listed = byStanza[stanza] ?? {};
-    const { doing, fault, code, failures = 0, backup = [], newest_wal: newestWal, newest_at } = listed;
-    const backups = backup.map(parseBackup);
-    const verified = backups.findLast(({ proof }) => proof?.repository)?.proof?.repository;
-    // Since that verification, backups may have expired and files may have been removed. A failed scan shows no window.
-    const hasScanFailed = listed.since === undefined && (fault || listed.scanning);
-    const bounds = [verified?.since, hasScanFailed ? null : listed.since && listed.since * 1000];
-    const [oldest] = backups.filter(({ endedAt }) =>
-      bounds.every((since) => since !== null && endedAt >= (since ?? 0)),
-    );
-    return {
-      scope: name,
-      ...(service.kind === "second" && { repository: service.kind }),
-      ...(listed.copy && { copy: listed.copy }),
-      ...(doing && { doing }),
-      ...(fault && { fault }),
-      ...(code && { code }),
-      failures,
-      backups,
-      ...(oldest && { restorableSince: oldest.endedAt }),
-      ...(listed.lead === null && { isEndUnknown: true as const }),
-      ...(listed.scanning && { isScanning: true as const }),
-      damage: [...new Set([...(verified?.damage ?? []), ...(listed.missing ?? [])])],
-      ...(newestWal && { newestWal }),
-      ...(newest_at && { newestWalAt: newest_at * 1000 }),
-    };
-  });
+  return plan.scopes.map(({ name, stanza }) => parseStanza(name, byStanza[stanza] ?? {}, service));
 }
+
+/** Reads only the repository, also for scopes that no longer exist. Leaves out those without backups. */
+export async function readStoredBackups(
+  container: Container,
+  service: BackupService,
+  scopes: readonly Pick<ScopePlan, "name" | "stanza">[],
+  repositoryAt?: string,
+): Promise<readonly ScopeBackups[]> {
+  const command = [...backupProgram(repositoryAt), "stored", ...scopes.map(({ stanza }) => stanza)];
+  const byStanza = await listIn(container, command, 10 * listTimeoutSeconds); // lists every WAL file
+  return scopes.flatMap(({ name, stanza }) => (byStanza[stanza] ? parseStanza(name, byStanza[stanza], service) : []));
+}
+
+async function listIn(
+  container: Container,
+  command: readonly string[],
+  seconds: number,
+): Promise<Record<string, StanzaInfo>> {
+  const { exitCode, stdout, stderr } = await Shell.in(container).run('timeout "$@"', `${seconds}`, ...command);
+  if (exitCode === timeoutExitCode)
+    throw new UserError(`${container.name}: no answer from the repository in ${seconds} s`);
+  if (exitCode !== 0) throw new UserError(`${container.name}: ${stderr.trim()}`);
+  return JSON.parse(stdout);
+}
+
+function parseStanza(scope: string, listed: StanzaInfo, service: BackupService): ScopeBackups {
+  const { doing, fault, code, failures = 0, newest_wal: newestWal, newest_at, record, protection } = listed;
+  const backups = (listed.backup ?? []).map(parseBackup);
+  const verified = backups.findLast(({ proof }) => proof?.repository)?.proof?.repository;
+  // Since that verification, backups may have expired and files may have been removed. A failed scan shows no window.
+  const hasScanFailed = listed.since === undefined && (fault || listed.scanning);
+  const bounds = [verified?.since, hasScanFailed ? null : listed.since && listed.since * 1000];
+  const [oldest] = backups.filter(({ endedAt }) => bounds.every((since) => since !== null && endedAt >= (since ?? 0)));
+  return {
+    scope,
+    ...(service.kind === "second" && { repository: service.kind }),
+    ...(listed.copy && { copy: listed.copy }),
+    ...(doing && { doing }),
+    ...(fault && { fault }),
+    ...(code && { code }),
+    failures,
+    backups,
+    monthly: (listed.monthly ?? []).map(parseBackup),
+    periods: (listed.periods ?? []).map(parsePeriod),
+    ...(record?.lost?.length && { lost: { periods: record.lost.map(parsePeriod), intactAt: record.intact_at * 1000 } }),
+    ...(record === null && { isLossUnknown: true as const }),
+    ...(protection && { protection }),
+    ...(oldest && { restorableSince: oldest.endedAt }),
+    ...(listed.lead === null && { isEndUnknown: true as const }),
+    ...(listed.scanning && { isScanning: true as const }),
+    damage: [...new Set([...(verified?.damage ?? []), ...(listed.missing ?? [])])],
+    ...(newestWal && { newestWal }),
+    ...(newest_at && { newestWalAt: newest_at * 1000 }),
+  };
+}
+
+type ListedPeriod = readonly [from: number, to: number];
+
+const parsePeriod = ([from, to]: ListedPeriod): Period => ({ from: from * 1000, to: to * 1000 });
+
+export const describePeriod = ({ from, to }: Period): string =>
+  from === to ? formatMinute(from) : `${formatMinute(from)} to ${formatMinute(to)}`;
 
 /** One stanza in the output of `backup list`: the backup program's own state, and the data of `pgbackrest info`. */
 interface StanzaInfo extends Pick<ScopeBackups, "copy"> {
@@ -151,6 +197,10 @@ interface StanzaInfo extends Pick<ScopeBackups, "copy"> {
   readonly code?: FaultCode | null;
   readonly failures?: number;
   readonly backup?: readonly BackupInfo[];
+  readonly monthly?: readonly BackupInfo[];
+  readonly periods?: readonly ListedPeriod[];
+  readonly record?: { readonly lost?: readonly ListedPeriod[]; readonly intact_at: number } | null;
+  readonly protection?: ScopeBackups["protection"] | null;
   readonly newest_wal?: string | null;
   readonly newest_at?: number | null;
   /** Judged by the files that exist: the start of the recovery window, and the missing files that limit the window. */

@@ -49,7 +49,7 @@ export function remedyFor(
     case "passphrase":
       return "set the previous `backupPassphrase` again, or choose another folder or path in `backups`";
     case "no index":
-      return `restore the missing files, if you have a copy. Otherwise delete the remaining backups, and a new one starts automatically: ${forget}`;
+      return `${service.repository.s3 ? `see what the bucket's old versions have: \`${commandLine("backups")} ${options} --repository-at TIME\`; or ` : ""}restore the missing files, if you have a copy. Otherwise delete the remaining backups, and a new one starts automatically: ${forget}`;
     default:
       return `the backup is retried every five minutes, and a long restore test less often. If the repository is damaged: \`${takeBackup} --full\`. If its folder was moved or remounted: \`${dockerCommand(plan, "restart", container)}\`. For details: ${logsCommand(plan.stack, container)}`;
   }

@@ -18,6 +18,7 @@ import {
 } from "../../observe/evidence.ts";
 import { commandLine, logsCommand } from "../../util/commandLine.ts";
 import { formatAgo, formatBytes, formatMinute, pluralize, walSegmentBytes } from "../../util/units.ts";
+import { examineLoss } from "./losses.ts";
 import {
   type Backup,
   type BackupContainerError,
@@ -79,21 +80,31 @@ function examineSecond(evidence: Evidence): Finding[] {
   const service = secondService(plan);
   if (!service) return [];
   const log = logsCommand(plan.stack, "backup-second");
+  const labelOf = ({ scope }: ScopeBackups) => (plan.scopes.length > 1 ? scope : undefined);
   const examineScope = (state: ScopeBackups, index: number): Finding => {
-    const label = plan.scopes.length > 1 ? state.scope : undefined;
+    const label = labelOf(state);
     const latest = examineLatest(state, evidence, plan.scopes[index]!, service, label);
     const { lag = 0, fault } = state.copy ?? {};
     if (!latest.ok || lag <= limits.archive) return latest;
     const detail = `its WAL archive is ${Math.round(lag / 60)} min behind${fault ? `: ${fault}` : ""}`;
     return needing(fail("second-backup", detail, log, label), "writes");
   };
-  const findings = "noAnswer" in states ? [unknown("backup", states.noAnswer, log)] : states.map(examineScope);
+  const findings =
+    "noAnswer" in states
+      ? [unknown("backup", states.noAnswer, log)]
+      : states.flatMap((state, index) => [
+          ...examineLoss(state, evidence, service, labelOf(state)),
+          examineScope(state, index),
+        ]);
   if (!hasService(plan, service)) findings.push(describeDrained(service));
   return findings.map((each) => ({ ...each, check: "second-backup" }));
 }
 
 const describeDrained = ({ host }: BackupService): Finding =>
-  pass("backup", `no backups are taken and no WAL is archived while host ${host} is drained; the nodes keep that WAL`);
+  pass(
+    "backup",
+    `no backups are taken and no WAL is archived while host ${host} is drained; WAL is kept only up to its limit`,
+  );
 
 function unreadable(error: BackupContainerError): Evidence["backups"] {
   const { failedContainer } = error;
@@ -119,16 +130,17 @@ export function examineBackups(evidence: Evidence): Finding[] {
     const state = "noAnswer" in backups ? undefined : backups.find((each) => each.scope === scope.name)!;
     const label = plan.scopes.length > 1 ? scope.name : undefined;
     return [
+      ...(state ? examineLoss(state, evidence, service, label) : []),
       state && examineLatest(state, evidence, scope, service, label),
       ...examineDamagedPages(state?.backups.at(-1), evidence, scope),
-      primary && (examineArchiveBacklog(primary, plan) ?? (state && examineWalArchive(state, primary, plan.stack))),
+      primary && (examineArchiveBacklog(primary, plan) ?? (state && examineWalArchive(state, primary, evidence))),
     ].filter((each) => each !== undefined);
   });
   return [...unresponsive, ...findings];
 }
 
 function examineLatest(
-  { doing, fault, code, failures, backups, restorableSince, damage, isScanning }: ScopeBackups,
+  { doing, fault, code, failures, backups, restorableSince, damage, isScanning, periods, protection }: ScopeBackups,
   { plan, at, isForUp, containers }: Evidence,
   scope: ScopePlan,
   service: BackupService,
@@ -145,15 +157,14 @@ function examineLatest(
     return code ? finding : needing(finding, "writes");
   }
   const newest = backups.at(-1);
-  if (
-    newest === undefined &&
-    !doing &&
-    !fault &&
-    !isForUp &&
-    at - Date.parse(containers[container]?.since ?? "") > startUpMs
-  )
-    return fail("backup", "there is no backup, and none is running", takeBackup, label);
-  if (newest === undefined) return pass("backup", `the first backup is under way${doing ? `: ${doing}` : ""}`, label);
+  const underWay = isBackingUp(doing) ? `is under way: ${doing}` : `has not begun${doing ? `: ${doing}` : ""}`;
+  if (newest === undefined) {
+    const isOverdue = !isForUp && at - Date.parse(containers[container]?.since ?? "") > startUpMs;
+    if (!isOverdue || isBackingUp(doing)) return pass("backup", `the first backup ${underWay}`, label);
+    const reason = fault ?? doing;
+    const detail = `there is no backup, and none is running${reason ? `: ${reason}` : ""}`;
+    return needing(fail("backup", detail, takeBackup, label), "writes");
+  }
   if (isScanning) {
     const detail = "the backup container has not finished checking the WAL archive for gaps";
     const remedy = `wait a minute. If this lasts longer: ${logsCommand(stack, container)}`;
@@ -161,26 +172,38 @@ function examineLatest(
   }
   const damageList = damage.slice(0, 3).join(", ");
   if (restorableSince === undefined) {
-    const detail = `the repository is damaged: ${damageList}`;
+    const since = periods.length > 0 ? `; changes since ${formatMinute(periods.at(-1)!.to)} cannot be restored` : "";
+    const detail = `the repository is damaged: ${damageList}${since}`;
     // The next backup starts automatically, as when backups are turned on again, and may take longer than `up` waits.
-    if (!fault && doing && (isForUp || doing.includes("backup")))
-      return pass("backup", `${damageList}; the next backup is under way: ${doing}`, label);
-    const remedy = `\`${takeBackup} --full\`: point-in-time recovery works again from that backup on`;
-    return fail("backup", detail, remedy, label);
+    if (!fault && doing && isForUp) return pass("backup", `${damageList}; the next backup ${underWay}`, label);
+    return fail("backup", detail, closeGapRemedy(doing, `${takeBackup} --full`), label);
   }
   const ageOf = (time: number) => formatAgo(at, new Date(time).toISOString());
   const lastTested = backups.findLast(({ proof }) => proof);
   const lastTest = lastTested ? `, the last tested backup was taken ${ageOf(lastTested.endedAt)}` : "";
   const restoreTest = newest.proof ? `restore test passed ${ageOf(newest.proof.at)}` : `no restore test yet${lastTest}`;
   const damaged = damage.length > 0 ? `; older backups are damaged: ${damageList}` : "";
+  const bucket = protection ? `; the bucket ${protections[protection]}` : "";
   const lossWarning =
     repository.folder || repository.s3 ? "" : `; does not survive the loss of ${host ? `host ${host}` : "this host"}`;
   return pass(
     "backup",
-    `${formatBytes(newest.bytes)}, ${ageOf(newest.endedAt)}, ${restoreTest}${damaged}${lossWarning}`,
+    `${formatBytes(newest.bytes)}, ${ageOf(newest.endedAt)}, ${restoreTest}${damaged}${bucket}${lossWarning}`,
     label,
   );
 }
+
+const protections = {
+  locked: "is versioned and locked",
+  versioned: "is versioned, but not locked",
+  none: "is not versioned, so its key can delete the backups for good",
+};
+
+/** By the steps that `take_backup` reports. */
+const isBackingUp = (doing = ""): boolean => /^((full |differential )?backup\b|copying )/.test(doing);
+
+const closeGapRemedy = (doing: string | undefined, command: string) =>
+  `${isBackingUp(doing) ? `wait for the backup that is under way (${doing})` : `\`${command}\``}: point-in-time recovery works again from that backup on`;
 
 /** Reports a node on which a backup found damaged pages. A server only notices the pages that queries read; a backup reads all. */
 function examineDamagedPages(newest: Backup | undefined, evidence: Evidence, scope: ScopePlan): Finding[] {
@@ -216,15 +239,14 @@ function examineArchiveBacklog({ name: node, server }: Primary, plan: ClusterPla
   return fail("archive", detail, logs, node);
 }
 
-function examineWalArchive(state: ScopeBackups, { name: node, server }: Primary, stack: string): Finding {
+function examineWalArchive(state: ScopeBackups, { name: node, server }: Primary, { plan, isForUp }: Evidence): Finding {
   const { last, lastAt } = server.archiving;
   const { newestWal } = state;
   if (last !== null && newestWal !== undefined && walFileNumber(last) > walFileNumber(newestWal) + 1) {
     const detail = `the WAL archive has a gap after ${newestWal}: backups were turned off, or the repository was unreachable for too long`;
-    if (state.doing)
-      return { ...pass("archive", `${detail}; the next backup is under way: ${state.doing}`, node), code: "gap" };
-    const remedy = `\`${commandLine("backup")} --stack ${stack}\`: point-in-time recovery works again from that backup on`;
-    return fail("archive", detail, remedy, node);
+    if (state.doing && isForUp)
+      return { ...pass("archive", `${detail}; a backup follows: ${state.doing}`, node), code: "gap" };
+    return fail("archive", detail, closeGapRemedy(state.doing, `${commandLine("backup")} --stack ${plan.stack}`), node);
   }
   const newest =
     lastAt === null

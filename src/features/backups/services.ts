@@ -84,10 +84,12 @@ export function planBackupContainers(spec: ClusterSpec, service: BackupService):
     path: paths.repositoryFolder,
     parts: ["archive", "backup"],
   };
+  // By these, the container tells a declared move of the repository from a loss.
+  const place = host && !repository.s3 ? [repository.folder ?? "", host] : folder ? [folder.host] : [];
   return [versionOf(spec), otherVersionOf(spec) ?? []].flat().flatMap((version, index) => {
     const container = planContainer(spec, "backup", {
       name: containerOfVersion(spec, version, service),
-      command: folder ? ["backup", "serve", folder.host] : ["backup"],
+      command: ["backup", ...(place.length > 0 ? ["serve", ...place] : [])],
       keeps: {
         volume: volumeOf(spec.stack, service),
         path: paths.backups,

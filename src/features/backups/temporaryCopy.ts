@@ -8,6 +8,13 @@ import { type BackupService, backupContainerFor, namesOf } from "./services.ts";
 
 type Report = (detail: string) => void;
 
+interface CopyOptions {
+  readonly cpuShares?: number;
+  /** A folder of the host, instead of a volume that is removed with the container. */
+  readonly dataFolder?: string | undefined;
+  readonly repositoryAt?: string | undefined;
+}
+
 /** Returns once a backup that started after `sinceMs` (epoch) has passed a restore test. Takes and tests a full backup if there is none. */
 export async function ensureRestoreTest(
   plan: ClusterPlan,
@@ -27,8 +34,7 @@ export async function ensureRestoreTest(
 
 /**
  * Restores a scope's latest state into the data directory of a temporary container, and removes the repository's secrets from that
- * container. `recovery`: options of `backup restore` that select an earlier recovery target. `dataFolder`: a folder of the host,
- * instead of a volume that is removed with the container.
+ * container. `recovery`: options of `backup restore` that select an earlier recovery target.
  */
 export async function restoreTemporaryCopy(
   plan: ClusterPlan,
@@ -36,13 +42,13 @@ export async function restoreTemporaryCopy(
   report: Report,
   recovery: readonly string[] = [],
   second?: BackupService,
-  { cpuShares, dataFolder }: { readonly cpuShares?: number; readonly dataFolder?: string | undefined } = {},
+  { cpuShares, dataFolder, repositoryAt }: CopyOptions = {},
 ): Promise<JobContainer> {
   const service = second ?? (await findActiveService(plan));
   if (recovery.length === 0) await ensureRestoreTest(plan, scope, 0, report);
   const { name, keeps, folder } = containerPlanOf(plan, backupContainerFor(plan, scope.name, service));
   const backupContainer = containerOf(plan, name);
-  await backupContainer.run(["backup", "flush", scope.stanza]);
+  if (!repositoryAt) await backupContainer.run(["backup", "flush", scope.stanza]);
   const job = await JobContainer.start(
     {
       stack: plan.stack,
@@ -58,12 +64,16 @@ export async function restoreTemporaryCopy(
   const { container } = job;
   const config = `${paths.config}/${namesOf(service).config}`;
   try {
-    const files = await backupContainer.run(["sh", "-c", `tar -C ${config} --exclude=servers.conf -c . | base64`]);
+    const files = await backupContainer.run([
+      "sh",
+      "-c",
+      `tar -C ${config} --exclude=servers.conf --dereference -c . | base64`,
+    ]);
     await container.run(
       ["sh", "-c", `mkdir ${config} && base64 -d | tar -C ${config} -x && ln -s ${config} "$PGBACKREST_CONFIG_PATH"`],
       files,
     );
-    await runRestore(container, [scope.stanza, paths.data, ...recovery], report);
+    await runRestore(container, [scope.stanza, paths.data, ...recovery], report, { repositoryAt });
     await job.run(["rm", "-r", config]);
     return job;
   } catch (error) {

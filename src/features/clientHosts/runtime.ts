@@ -72,7 +72,7 @@ function examineHost(evidence: Evidence, host: string, state: Reading<ClientHost
   const outdated = deployment && describeOutdatedFiles(evidence, deployment);
   const [[container, error] = []] = errors;
   if (outdated) {
-    const lockout = container ? `applications cannot connect to ${container}, because ` : "";
+    const lockout = container ? `applications cannot connect to ${container} (${error}), and ` : "";
     return fail("client-host", lockout + outdated, upRepairs(plan), host);
   }
   if (!container) return pass("client-host", `applications can connect at 127.0.0.1:${plan.port}`, host);

@@ -68,7 +68,7 @@ export async function writeDrainMark(
   hosts: readonly DrainedHost[],
 ): Promise<void> {
   const mark: DrainMark = { revision: previous.revision + 1, hosts };
-  await writeHostRecord(plan, { file, readOnlyVolume: plan.configVolume }, JSON.stringify(mark), mark.revision).catch(
+  await writeHostRecord(plan, { file, volume: plan.configVolume }, JSON.stringify(mark), mark.revision).catch(
     (error) => {
       if (!(error instanceof RecordConflict)) throw error;
       throw new UserError("Another `drain` or `undrain` has run meanwhile. Run this command again.");

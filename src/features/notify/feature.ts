@@ -134,7 +134,7 @@ function describeHosts({ hosts, containers }: ClusterPlan) {
 
 /** Converts an alert on a single container's metric into a threshold. The notify program has its own rules for the other alerts. */
 function thresholdOf(stack: string, alert: Alert) {
-  const { check, severity, metric: name, expression = "", above, below, lasts, unit, says } = alert;
+  const { check, severity, metric: name, expression = "", above, below, lasts, isLoss, unit, says } = alert;
   const metric = name ? `postgres_cluster_${name}` : /^\w+$/.exec(expression)?.[0];
   if (metric === undefined || severity === "info") return [];
   // Clients can still write while a disk is nearly full.
@@ -143,5 +143,5 @@ function thresholdOf(stack: string, alert: Alert) {
     .replaceAll("{cluster}", stack)
     .replaceAll("{psql}", superuserPsql(stack, "{instance}"))
     .replaceAll("{log}", logsCommand(stack, "{instance}"));
-  return [{ name: alert.name, metric, above, below, lasts, unit, says, remedy, health }];
+  return [{ name: alert.name, metric, above, below, lasts, isLoss, unit, says, remedy, health }];
 }

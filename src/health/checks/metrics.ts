@@ -80,6 +80,7 @@ function toFinding(plan: Evidence["plan"], { node, alert, metric }: Exceeded): F
     );
   const remedy = alert.remedyFor?.(plan, metric.labels) ?? alert.remedy;
   const finding = (severity === "info" ? note : fail)(check, fill(alert.says), fill(remedy), node);
+  if (alert.name === "PostgresWalDropped") return { ...finding, code: "dropped" };
   if (alert.name !== "PostgresCommitsWait") return finding;
   return breaking(needing(finding, ...scopeOf(plan, node).nodes.flatMap(streamingTo)), "commits");
 }

@@ -28,6 +28,7 @@ CONFIG = "/etc/postgres-cluster"
 DATA = "/var/lib/etcd/data"
 ADDRESS = "/var/lib/etcd/address"  # the peer URL with which the data directory was created
 PR_SET_TIMERSLACK = 29
+STOP_TIMEOUT = 8  # seconds; etcd first hands its leadership over, for at most seven
 
 
 def start_etcd() -> subprocess.Popen[bytes]:
@@ -186,6 +187,10 @@ def main() -> None:
         if socket.gethostname() != "arbiter":
             await_stopping_nodes()
         etcd.terminate()
+        # Without a quorum, etcd may never exit. It has synced all that it has acknowledged.
+        killer = threading.Timer(STOP_TIMEOUT, etcd.kill)
+        killer.daemon = True
+        killer.start()
 
     for each in (signal.SIGTERM, signal.SIGINT):
         signal.signal(each, stop)

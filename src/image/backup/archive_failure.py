@@ -7,7 +7,6 @@ import time
 from files import read_text, write_text
 from local_server import connect_local
 from ownership import IDENTITY
-from pgbackrest import archive_option
 from stanza_servers import query_column
 from timeline_conflict import Conflict, read_conflict, write_conflict
 from wal import is_wal_file, newest_timeline
@@ -19,33 +18,14 @@ TIMED_OUT = 82
 
 
 def can_skip(path: str, code: int) -> bool:
-    """Whether PostgreSQL may treat the file at `path` as archived: the repository has it from a previous primary, or the archive queue is
-    over its limit and is dropped. `code` is pgBackRest's exit code."""
+    """Whether PostgreSQL may treat the file at `path` as archived, because the repository has it from a previous primary. `code` is
+    pgBackRest's exit code."""
     folder, name = os.path.split(path)
-    newest = newest_timeline(os.listdir(folder))
-    if code == DUPLICATE and is_wal_file(name[:24]) and int(name[:8], 16) < newest:
+    if code == DUPLICATE and is_wal_file(name[:24]) and int(name[:8], 16) < newest_timeline(os.listdir(folder)):
         # The records are the same. Only the bytes after the last record differ, if one of the files was received by streaming.
         print(f"{name}: already archived by a previous primary")
         return True
-    # pgBackRest enforces this limit too, but assumes that all queued files are as large as the first one, which after a promotion is a
-    # tiny history file.
-    dropped = files_to_drop(folder, archive_option("archive-push-queue-max"))
-    if dropped:
-        what = f"{len(dropped)} WAL files, {dropped[0]} to {dropped[-1]}"
-        print(f"the archive queue is over its limit: dropped {what}; PITR has a gap until the next backup")
-    for each in set(dropped) - {name}:  # PostgreSQL marks the current file itself
-        os.rename(f"{folder}/archive_status/{each}.ready", f"{folder}/archive_status/{each}.done")
-    return name in dropped
-
-
-def files_to_drop(folder: str, max_bytes: int) -> list[str]:
-    """All queued WAL segments if together they exceed `max_bytes`. History files are kept: they are small, and every later recovery needs
-    them."""
-    waiting = [
-        name.removesuffix(".ready") for name in os.listdir(f"{folder}/archive_status") if name.endswith(".ready")
-    ]
-    files = sorted(name for name in waiting if is_wal_file(name[:24]) and os.path.exists(f"{folder}/{name}"))
-    return files if sum(os.path.getsize(f"{folder}/{name}") for name in files) > max_bytes else []
+    return False
 
 
 def report_conflict(name: str) -> None:

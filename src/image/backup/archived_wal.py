@@ -15,7 +15,7 @@ from files import read_text
 from pgbackrest import CORES, reading_processes
 from programs import Failure, Log, execute, find
 from progress import Meter
-from repository import archived_files, raw_info
+from repository import archived_files, first_continuous_file, raw_info
 from wal import SEGMENT, Commit, History, Timeline, Timelines, as_lsn, file_name, position, segment
 
 WAL = re.compile(r"(?:^|/)([0-9A-F]{24})-[^/]+$")
@@ -28,8 +28,9 @@ class Archive:
 
     def __init__(self, stanza: str) -> None:
         self.stanza = stanza
-        files = archived_files(raw_info(stanza))
-        self.paths = {found[1]: path for path in files if (found := WAL.search(path))}
+        stanza_info = raw_info(stanza)
+        files, first = archived_files(stanza_info), first_continuous_file(stanza_info)
+        self.paths = {found[1]: path for path in files if (found := WAL.search(path)) and found[1] >= first}
         self.histories = {int(found[1], 16): path for path in files if (found := HISTORY.search(path))}
         # Unix times at which each file, and the newest file, was archived.
         self.archived_at: dict[str, float] = {name: files[path]["time"] for name, path in self.paths.items()}

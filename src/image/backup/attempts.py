@@ -92,7 +92,7 @@ def attempt(stanza: str, print_line: Log) -> Iterator[Log]:
             if not is_transient(failure) and has_server_stopped(stanza, started_before, failure):
                 failure = Interrupted(f"a server stopped during the attempt: {failure}")
             if is_transient(failure):
-                write_state(stanza, doing="waiting for the cluster", **previous)
+                write_state(stanza, doing=f"waiting for the cluster: {str(failure).splitlines()[0]}", **previous)
             else:
                 # Faults are reported from the third failure on, so a permanent one starts at three.
                 failures = max(previous.get("failures", 0) + 1, 3 if failure.code in PERMANENT_FAULTS else 0)

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """The backup container's command. The container is pgBackRest's repository host, and tests each backup by restoring it.
 
-  backup [serve FOLDER]          the container's main process; FOLDER is the repository's path on the host
+  backup [serve FOLDER HOST]     the container's main process; the repository is in that folder of that host
   backup serve-tests             the main process of the container on `backups.restoreTest.host`
   backup now full|diff STANZA    takes a backup and runs its restore test
   backup prove STANZA            repeats the restore test of the newest backup, and verifies the whole repository
@@ -9,11 +9,14 @@
   backup renew STANZA            accepts a new database under this name; old backups stay until they expire
   backup own STANZA              takes the repository over from another cluster of this name that no longer exists
   backup list                    prints the backups and their state, by stanza, as JSON
+  backup stored STANZA …         prints only what the repository has of these stanzas, as JSON
+  backup accept STANZA           accepts the loss of the backups and WAL that have vanished
   backup faults                  prints only the state of each stanza's last attempt, as JSON
   backup probe STANZA            fails unless the repository can be read and written
   backup count                   prints the number of backups, without contacting a server
   backup flush STANZA            archives all WAL up to now
   backup restore STANZA DATA …   restores into a new data directory; options go to pgBackRest; the last line is JSON
+  backup at TIME COMMAND …       runs `stored` or `restore` on the bucket as it was at that time
 
 On a node:
 
@@ -29,15 +32,20 @@ import threading
 from archive_failure import DUPLICATE, TIMED_OUT, can_skip, report_conflict
 from attempts import attempt, read_state, write_state
 from backup_service import serve
-from backup_status import describe_all, read_schedule
+from backup_status import describe_all, describe_stored
 from direct_access import require_delete_permission
+from last_scan import record_scan
 from ownership import claim_repository
+from past_versions import read_as_of
 from programs import Failure
 from repository_host import switch_repository_host
 from restore import restore_server
 from restore_test import run_restore_test, serve_tests
+from schedule import read_schedule
 from take_backup import count_backups, flush_wal, forget_stanza, prepare_when_unlocked, take_backup
 from verification import verify_if_pending
+from wal_retention import advance_archive_slots
+from window_record import clear_record
 
 
 def exit_cleanly(_signum: int, _frame: object) -> None:
@@ -86,6 +94,15 @@ def main(command: str = "serve", *arguments: str) -> None:
                 verify_if_pending(stanza, log)
     elif command == "list":
         print(json.dumps(describe_all()))
+    elif command == "stored":
+        print(json.dumps(describe_stored(arguments)))
+    elif command == "accept":
+        (stanza,) = arguments
+        clear_record(stanza)
+        record_scan(stanza, advance_archive_slots(stanza))
+    elif command == "at":
+        read_as_of(arguments[0])
+        main(*arguments[1:])
     elif command == "faults":
         print(json.dumps([read_state(each) for each in read_schedule()["stanzas"]]))
     elif command == "probe":

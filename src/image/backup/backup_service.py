@@ -12,7 +12,7 @@ from typing import Any
 from archive_failure import record_reported_conflict
 from attempts import attempt, give_way, is_transient, read_state, write_state
 from backoff import Backoff
-from backup_status import describe_all, last_primary_state, read_schedule, render_backup_metrics, render_standby_metrics
+from backup_status import describe_all, last_primary_state, render_backup_metrics, render_standby_metrics
 from container_init import run_as_init
 from last_scan import is_scan_due, record_scan
 from metrics import Cached, serve_metrics
@@ -24,7 +24,7 @@ from recovery_window import is_chain_broken
 from repository import has_large_archive, info
 from restore_test import run_restore_test
 from restored_server import NEEDS_NEW_BACKUP
-from schedule import due_backup, is_test_due
+from schedule import due_backup, is_test_due, read_schedule
 from stanza_servers import CONFIG, IS_SECOND
 from take_backup import REPOSITORY, prepare_stanza, resolved_conflict, take_backup
 from timeline_conflict import TIMELINE_CONFLICT
@@ -147,9 +147,10 @@ def monitor_repository() -> None:
         time.sleep(5 if last_error else 30)
 
 
-def serve(on_host: str = "") -> None:
-    """Never returns. `on_host` is the repository's folder on the host, if it has one."""
+def serve(on_host: str = "", host: str = "") -> None:
+    """Never returns. `on_host` is the repository's folder on the host, if it has one; `host` is that host's name, if there are several."""
     write_state("place", folder=on_host, inode=on_host and os.stat(REPOSITORY).st_ino)
+    write_state("host", host=host)
     folder = os.environ["PGBACKREST_CONFIG_PATH"]
     if not os.path.lexists(folder):
         os.symlink(f"{CONFIG}/backup-second" if IS_SECOND else f"{CONFIG}/backup", folder)

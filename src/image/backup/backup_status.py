@@ -1,30 +1,23 @@
 """Describes the backups of all stanzas, for `backup list` and for Prometheus."""
 
-import json
 import os
-import socket
-from collections.abc import Iterator, Mapping
+import time
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from attempts import read_state
 from direct_access import require_reachable
-from files import read_text
-from last_scan import read_scan
+from last_scan import read_scan, scan_location
 from metrics import DISK_HELP, Metric, disk_metrics, render
+from past_versions import describe_absence
 from programs import Failure
 from recovery_window import PrimaryState, archived_at, newest_wal, scan_repository
 from repository import has_large_archive, info, newest_label, restore_test_of
-from schedule import last_scheduled
-from stanza_servers import CONFIG
-from timeline_conflict import TIMELINE_CONFLICT, describe_conflict, read_conflict
+from schedule import last_scheduled, read_schedule
+from timeline_conflict import TIMELINE_CONFLICT, describe_conflict, format_minute, read_conflict
 from wal_copy import describe_copy
 from wal_retention import advance_archive_slots
-
-
-def read_schedule() -> dict[str, Any]:
-    """This container's stanzas and schedule. During an upgrade, each PostgreSQL version has its own backup container."""
-    own = f"{CONFIG}/backup/schedule-{socket.gethostname()}.json"
-    return json.loads(read_text(own if os.path.exists(own) else f"{CONFIG}/backup/schedule.json"))
+from window_record import local_record, next_record, read_record
 
 
 def last_primary_state(stanza: str) -> PrimaryState | None:
@@ -40,7 +33,7 @@ def current_scan(stanza: str, stanza_info: dict[str, Any]) -> dict[str, Any]:
     # A scan from before the newest backup is out of date, and files that were missing may have arrived since.
     if scan.get("newest", "") != newest_label(stanza_info) or scan.get("missing"):
         # WAL that is about to be archived must not count as missing, even if this container has just started.
-        return scan_repository(stanza, last_primary_state(stanza) or advance_archive_slots(stanza))
+        return scan | scan_location(stanza, last_primary_state(stanza) or advance_archive_slots(stanza))
     return scan
 
 
@@ -49,17 +42,31 @@ def describe_all() -> dict[str, Any]:
     found = {}
     for stanza in read_schedule()["stanzas"]:
         found[stanza] = read_state(stanza) | describe_copy(stanza)
+        record = local_record(stanza) or read_record(stanza)
         try:
             require_reachable(stanza)
             stanza_info = info(stanza)
             newest = newest_wal(stanza_info, last_primary_state(stanza))
             found[stanza] |= stanza_info | {"newest_wal": newest, "newest_at": archived_at(stanza_info, newest)}
-            found[stanza] |= current_scan(stanza, stanza_info)
+            found[stanza] |= (scan := current_scan(stanza, stanza_info))
+            if record and "periods" in scan:
+                record = next_record(record, scan, read_schedule(), time.time())
             if conflict := read_conflict(stanza):
                 # Reported even if no attempt has hit the conflict yet, as when this container or its files are new.
                 found[stanza] |= {"fault": describe_conflict(conflict), "code": TIMELINE_CONFLICT, "failures": 3}
         except Failure as failure:
             found[stanza] |= {"fault": str(failure), "code": failure.code, "failures": 3}
+        found[stanza]["record"] = record
+    return found
+
+
+def describe_stored(stanzas: Sequence[str]) -> dict[str, Any]:
+    """Like `describe_all`, from the repository alone, and only for the stanzas that have backups."""
+    require_reachable(stanzas[0])
+    found = {each: info(each) for each in stanzas}
+    found = {name: each | scan_repository(name) for name, each in found.items() if each["backup"] or each["monthly"]}
+    if not found and (absence := describe_absence(stanzas[0])):
+        raise Failure(absence)
     return found
 
 
@@ -71,6 +78,7 @@ HELP = {
     "backup_failures": "Failed attempts since the last successful one.",
     "backup_bytes": "Size of the backups in the repository, without WAL.",
     "backup_damage": "Missing or damaged files in the repository.",
+    "backup_lost": "1 for each period whose backups or WAL have vanished from the repository, until the loss is accepted.",
     "archive_gap": "1 while missing WAL keeps every backup from being recovered to the present.",
     "archive_waiting_seconds": "For the second repository: seconds since it last had all completed WAL files.",
     **DISK_HELP,
@@ -105,10 +113,16 @@ def stanza_metrics(stanza: str, found: Mapping[str, Any], schedule: Mapping[str,
     since = max(tested, default=min((each["timestamp"]["stop"] for each in backups), default=now))
     yield Metric("backup_unproven_seconds", max(0, now - since), labels)
     yield Metric("backup_failures", found.get("failures", 0), labels)
-    yield Metric("backup_bytes", sum(each["info"]["repository"]["delta"] for each in backups), labels)
+    stored = [*backups, *found.get("monthly", [])]
+    yield Metric("backup_bytes", sum(each["info"]["repository"]["delta"] for each in stored), labels)
+    # Not from `found`, which may be minutes old.
+    for start, end in local_record(stanza).get("lost", []):
+        yield Metric("backup_lost", 1, {**labels, "since": format_minute(start), "until": format_minute(end)})
     if "copy" in found:
         yield Metric("archive_waiting_seconds", found["copy"]["lag"], labels)
     if found.get("scanning"):
         return  # not known yet
     yield Metric("backup_damage", len(found.get("missing") or []), labels)
-    yield Metric("archive_gap", int(bool(found.get("missing")) and found.get("since") is None), labels)
+    has_gap = bool(found.get("missing")) and found.get("since") is None
+    since = format_minute(found["periods"][-1][1]) if found.get("periods") else "the first backup"
+    yield Metric("archive_gap", int(has_gap), {**labels, "since": since} if has_gap else labels)

@@ -1,11 +1,11 @@
 """Determines to which times the repository can restore, and what is missing or damaged there."""
 
-import os
 import re
 import time
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
+from periods import restorable_periods
 from pgbackrest import background_processes, reading_processes, s3_key
 from programs import Failure, execute_cancellable
 from repository import archive_entries, archive_entries_since, info, is_archived, newest_label, read_history, wal_files
@@ -21,12 +21,12 @@ class PrimaryState(NamedTuple):
 
 def scan_repository(stanza: str, primary: PrimaryState | None = None) -> dict[str, Any]:
     """Finds the start of the recovery window and any missing files, from listings alone. WAL that the primary retains counts as present."""
-    stanza_info = info(stanza)
+    started, stanza_info = time.time(), info(stanza)
     archived, backups = wal_files(stanza_info), stanza_info["backup"]
-    files = set(archived.values())
+    files = set(map(segment, archived))
     if primary and backups and archived and (history := read_history(stanza_info, primary.timeline)).ancestors:
         # A file of another timeline does not lead from a backup to the present.
-        names = {os.path.basename(path)[:24] for path in archived}
+        names = {name[:24] for name in archived}
         stops = [each["archive"]["stop"] for each in backups]
         first = next((name for name in stops if history.file(segment(name)) == name), stops[-1])
         needed = range(segment(first) + 1, primary.first_retained)
@@ -39,7 +39,16 @@ def scan_repository(stanza: str, primary: PrimaryState | None = None) -> dict[st
     since, missing = restorable_since(backups, {each["label"] for each in backups}, files)
     gone = [f"the backup {label} has been removed" for label in stanza_info.get("gone", [])]
     missed = [*gone, *([missing] if missing else [])]
-    return {"since": since, "missing": missed, "lead": primary, "newest": newest_label(stanza_info)}
+    return {
+        "at": started,
+        "since": since,
+        "missing": missed,
+        "lead": primary,
+        "newest": newest_label(stanza_info),
+        "periods": restorable_periods(backups, archived),
+        # The times of the monthly backups that have their WAL.
+        "points": [start for each in stanza_info["monthly"] for start, _ in restorable_periods([each], archived)],
+    }
 
 
 def is_chain_broken(stanza_info: dict[str, Any], primary: PrimaryState | None) -> bool:
@@ -93,7 +102,8 @@ def lacks_wal(stanza_info: dict[str, Any], after: str, until: str | None = None)
     """Whether segments are missing between two WAL files. `until` defaults to the last file that is a minute old, since files are archived
     in parallel."""
     files = archive_entries_since(stanza_info, segment(after))
-    present = {segment(name): entry["time"] for name, entry in files.items() if is_archived(name)}
+    # After a restore, an earlier timeline may have far higher segment numbers.
+    present = {segment(name): entry["time"] for name, entry in files.items() if is_archived(name) and name >= after[:8]}
     end = segment(until) if until else max((each for each, at in present.items() if at < time.time() - 60), default=0)
     return not set(range(segment(after), end)) <= present.keys()
 
@@ -119,8 +129,8 @@ def verify_repository(
     valid = re.findall(r"backup: (\S+), status: valid", result.stdout)
     stanza_info = info(stanza)
     backups, files = stanza_info["backup"], wal_files(stanza_info)
-    intact = {number for path, number in files.items() if not any(os.path.basename(path) in line for line in damage)}
-    present = set(files.values())
+    intact = {segment(name) for name in files if not any(name in line for line in damage)}
+    present = set(map(segment, files))
     pending = set(range(last_segment + 1, max(present, default=0))) - present
     since, _ = restorable_since(backups, valid, intact | pending)
     _, missing = restorable_since(backups, valid, present | pending)  # damaged files are in `damage` already

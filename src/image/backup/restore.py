@@ -16,9 +16,10 @@ from archived_wal import Archive
 from direct_access import require_reachable
 from disk_space import NoDiskSpace
 from files import rename_folder, read_text, write_text
+from past_versions import current_environment, describe_absence
 from pgbackrest import CORES, pgbackrest
 from programs import Failure, Log
-from repository import info
+from repository import info, newest_archived_timeline
 from restore_files import restore, staged_data, staging_folder
 from restored_server import (
     Server,
@@ -108,7 +109,13 @@ def restore_to_target(
     newest timeline. `oid`: that of the database in `--before-drop`, if an earlier attempt has found it."""
     requested = dict(each.removeprefix("--").split("=", 1) for each in options if each != FOLLOWS)
     require_reachable(stanza)
-    backups = info(stanza)["backup"]
+    found = info(stanza)
+    backups = found["backup"]
+    if not backups and not found["monthly"] and (absence := describe_absence(stanza)):
+        raise NoBackup(absence)
+    for each in found["monthly"]:
+        if each["label"] == requested.get("set"):
+            return restore_monthly(stanza, data, each, requested, log)
     with Archive(stanza) as archive:
         roots = history_roots(backups)
         timelines = cut_ancestors(archive.timelines(), roots)
@@ -123,13 +130,18 @@ def restore_to_target(
             raise Failure(
                 f"{ROLLED_BACK}. Writes from then until the next backup cannot be restored: give an earlier time with --to"
             )
-    backup = find_backup(backups, timelines, target, requested.get("set"))
+    try:
+        backup = find_backup(backups, timelines, target, requested.get("set"))
+    except NoBackup as failure:
+        raise NoBackup(f"{failure}{suggest_monthly(found['monthly'], target.moment)}") from None
     until = {name: requested[name] for name in ("type", "target", "target-action") if target.stops}
     chosen = {**until, "target-timeline": target_timeline(backup, target.timeline), "set": backup["label"]}
 
     def restore_with(values: Mapping[str, str]) -> Server:
         arguments = [f"--{name}={value}" for name, value in values.items()]
-        return restore(stanza, data, backup, arguments, log, wal_end=wal_end, cores=CORES)
+        return restore(
+            stanza, data, backup, arguments, log, wal_end=wal_end, cores=CORES, taken=taken_timelines(stanza)
+        )
 
     server = restore_with(chosen)
     output = read_log(staged_data(data))
@@ -158,6 +170,35 @@ def restore_to_target(
     if not dropped_name and (dropped := invalid_databases()):
         log(f"{dropped} is unusable: `drop database` had already begun. To get it back, give an earlier time with --to")
     return server, reached
+
+
+def restore_monthly(
+    stanza: str, data: str, backup: Mapping[str, Any], requested: Mapping[str, str], log: Log
+) -> tuple[Server, str]:
+    if "type" in requested:
+        raise Failure(f"{backup['label']} is a monthly backup, which can only be restored as it is: leave out --to")
+    options = ["--type=immediate", "--target-action=promote", f"--set={backup['label']}"]
+    wal_end, taken = position(backup["lsn"]["stop"]), taken_timelines(stanza)
+    server = restore(stanza, data, backup, options, log, wal_end=wal_end, cores=CORES, taken=taken)
+    reached = last_replayed_time(read_log(staged_data(data))) or format_time(backup["timestamp"]["stop"])
+    log(f"restored to {reached}")
+    return server, reached
+
+
+def suggest_monthly(monthly: list[dict[str, Any]], moment: float) -> str:
+    earlier = [each for each in monthly if each["timestamp"]["stop"] <= moment < math.inf]
+    if not earlier:
+        return ""
+    ended, label = format_time(earlier[-1]["timestamp"]["stop"]), earlier[-1]["label"]
+    return f". For the monthly backup of {ended}, give --backup {label} instead of --to"
+
+
+def taken_timelines(stanza: str) -> int:
+    """The newest timeline that the repository has now, also with `--repository-at`. The restored server must begin a later one."""
+    try:
+        return newest_archived_timeline(stanza, env=current_environment())
+    except Failure:  # an intruder has overwritten the index, and so nothing more is archived there
+        return 1
 
 
 def invalid_databases() -> str:

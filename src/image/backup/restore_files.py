@@ -6,7 +6,7 @@ import re
 import shlex
 import shutil
 import signal
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from typing import Any
 
 from disk_space import NoDiskSpace, disk_reserve, require_disk_space
@@ -33,10 +33,18 @@ def staged_data(data: str) -> str:
 
 
 def restore(
-    stanza: str, data: str, backup: Mapping[str, Any], options: list[str], log: Log, *, wal_end: int, cores: int
+    stanza: str,
+    data: str,
+    backup: Mapping[str, Any],
+    options: list[str],
+    log: Log,
+    *,
+    wal_end: int,
+    cores: int,
+    taken: int = 1,
 ) -> Server:
     """Returns the server after recovery. `data` itself is not touched, so it is never half a database. `wal_end`: about where replay
-    will end."""
+    will end. The server begins a timeline above `taken`."""
     copy, size = staged_data(data), backup["info"]["size"]
     folder, spool = (f"{staging_folder(data)}/{each}" for each in ("tablespaces", "spool"))
     kept = reuse_copy(data)
@@ -48,7 +56,8 @@ def restore(
     how = [f"--process-max={reading_processes(cores)}", *(["--delta"] if kept else [])]
     copy_files(stanza, copy, size, [*paths, *how, *options], log)
     try:
-        server = replay(copy, folder, log, range(position(backup["lsn"]["start"]), wal_end))
+        with reserved_timelines(f"{copy}/pg_wal", taken):
+            server = replay(copy, folder, log, range(position(backup["lsn"]["start"]), wal_end))
     finally:
         stop_prefetching(spool)
     # Removes the recovery settings that pgBackRest has written.
@@ -56,6 +65,20 @@ def restore(
     recovery_settings = r"^((restore_command|recovery_target\w*|archive_mode)\b|# Recovery).*\n?"
     write_text(settings, re.sub(recovery_settings, "", read_text(settings), flags=re.MULTILINE))
     return server
+
+
+@contextlib.contextmanager
+def reserved_timelines(folder: str, taken: int) -> Iterator[None]:
+    """PostgreSQL begins the first timeline without a history file. It looks in pg_wal for those that `restore_command` does not find."""
+    paths = [f"{folder}/{timeline:08X}.history" for timeline in range(2, taken + 1)]
+    for path in paths:
+        write_text(path, "", sync=False)
+    try:
+        yield
+    finally:
+        for path in paths:
+            if not read_text(path):  # PostgreSQL has replaced the others with the archived files
+                os.remove(path)
 
 
 def reuse_copy(data: str) -> int:

@@ -8,7 +8,6 @@ import time
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
-from backup_status import read_schedule
 from container_init import run_as_init
 from disk_space import require_disk_space
 from files import read_text
@@ -19,6 +18,7 @@ from remote_call import call, serve_calls
 from repository import info, restore_test_of
 from restore_files import restore, staged_data, staging_folder
 from restored_server import HOST_OPTION, query_restored, run_in_each_database, stop
+from schedule import read_schedule
 from stanza_servers import CONFIG, archive_timeout, connect, first_column
 from verification import record_test
 from wal import SEGMENT, position, target_timeline

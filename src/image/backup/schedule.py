@@ -1,13 +1,24 @@
-"""Decides when a backup is due."""
+"""Reads the schedule, and decides when a backup is due."""
 
 import datetime
+import json
+import os
+import socket
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from files import read_text
 from repository import restore_test_of
 
+FOLDER = "/etc/postgres-cluster/backup"
 DAY = 86400
 WEEKDAYS = ["monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"]
+
+
+def read_schedule() -> dict[str, Any]:
+    """This container's stanzas and schedule. During an upgrade, each PostgreSQL version has its own backup container."""
+    own = f"{FOLDER}/schedule-{socket.gethostname()}.json"
+    return json.loads(read_text(own if os.path.exists(own) else f"{FOLDER}/schedule.json"))
 
 
 def last_scheduled(schedule: str, now: float) -> float:

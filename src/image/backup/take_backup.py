@@ -1,24 +1,29 @@
 """Prepares a stanza, takes its backups, and deletes them."""
 
+import itertools
 import os
+import pathlib
 import re
 import shutil
 import sys
+import tempfile
 import threading
 import time
 
 from attempts import attempt, read_state, write_state
-from direct_access import require_delete_permission, require_reachable
+from direct_access import put_object, require_delete_permission, require_reachable
 from last_scan import record_scan
 from ownership import claim_repository
-from pgbackrest import EMPTIED, NEW, background_processes, explain_error, list_files, megabytes, pgbackrest
+from pgbackrest import EMPTIED, NEW, background_processes, explain_error, list_files, megabytes, pgbackrest, s3_key
 from programs import Failure, Log, processes_with
 from progress import Meter
 from repository import info, newest_label, raw_info
+from retention import expire_monthly
 from stanza_servers import archive_timeout, connect, has_other_database, require_server
 from timeline_conflict import Conflict, format_minute, raise_if_unresolved, read_conflict, write_conflict
 from wal import EMPTY_COMMIT, NEW_HISTORY
 from wal_retention import advance_archive_slots
+from window_record import clear_record
 
 # The repository's path, unless it is a bucket, and the free bytes that it needs: a few WAL files.
 REPOSITORY = "/var/lib/pgbackrest/repository"
@@ -39,6 +44,7 @@ def free_disk_space(stanza: str, log: Log) -> None:
     if raw_info(stanza)["backup"]:
         log("the repository is full: expiring backups older than `backups.days`")
         pgbackrest(stanza, "expire")
+        expire_monthly(stanza)
     if free() < MIN_FREE:
         raise Failure(f"no disk space left in the repository: {megabytes(free())} are free", "full")
 
@@ -75,6 +81,7 @@ def take_backup(stanza: str, kind: str, log: Log) -> None:
         reporter.join()
     if conflict:
         write_conflict(stanza, None)
+    expire_monthly(stanza)
     record_scan(stanza, advance_archive_slots(stanza))
     newest = info(stanza)["backup"][-1]
     log(
@@ -95,6 +102,10 @@ def run_backup(stanza: str, kind: str, options: list[str], log: Log) -> None:
     try:
         damaged = back_up(kind)
     except Failure as failure:
+        if kind != "full" and "is not later than latest backup" in failure.output:
+            # MinIO lists the folder of a failed full backup for as long as it keeps that backup's old versions.
+            log("full backup instead: the repository has the remains of a later one")
+            return run_backup(stanza, "full", options, log)
         if "standby" not in failure.output:
             raise
         log(f"copying from the primary instead: {str(failure).splitlines()[0]}")
@@ -136,6 +147,7 @@ def forget_stanza(stanza: str) -> None:
         while processes_with(f"--stanza={stanza}"):
             time.sleep(0.1)
         delete_stanza(stanza)
+        clear_record(stanza)
         print("forgotten", flush=True)
         sys.stdin.read()
 
@@ -154,7 +166,7 @@ def prepare_stanza(stanza: str, log: Log, is_first_run: bool = False) -> None:
         delete_stanza(stanza)
     if state in (NEW, EMPTIED):
         require_server(stanza)
-        pgbackrest(stanza, "stanza-create")
+        create_stanza(stanza)
         found = raw_info(stanza)
     if is_first_run:
         # This also fails until the cluster has its roles, so a new cluster clones its standbys before its first backup.
@@ -162,7 +174,23 @@ def prepare_stanza(stanza: str, log: Log, is_first_run: bool = False) -> None:
             if not read_state(f"{stanza}.renewed"):
                 raise explain_error("do not match the database")
             pgbackrest(stanza, "stanza-upgrade")
+            clear_record(stanza)
         write_state(f"{stanza}.renewed")
+
+
+def create_stanza(stanza: str) -> None:
+    """MinIO lists a folder that has only old versions, and pgBackRest creates no stanza beside a folder. The index files are then
+    created here, and uploaded."""
+    try:
+        pgbackrest(stanza, "stanza-create")
+    except Failure as failure:
+        if failure.code != "no index" or not s3_key() or has_files(stanza):
+            raise
+        with tempfile.TemporaryDirectory() as folder:
+            pgbackrest(stanza, "stanza-create", "--repo1-type=posix", f"--repo1-path={folder}")
+            for kind, suffix in itertools.product(("backup", "archive"), ("", ".copy")):
+                path = f"{kind}/{stanza}/{kind}.info{suffix}"
+                put_object(path, pathlib.Path(folder, path).read_bytes())
 
 
 def prepare_when_unlocked(stanza: str, log: Log) -> None:
@@ -192,7 +220,8 @@ def has_files(stanza: str) -> bool:
 
 def count_backups(stanza: str) -> int:
     require_reachable(stanza)
-    return len(raw_info(stanza)["backup"])
+    found = raw_info(stanza)
+    return len(found["backup"]) + len(found["monthly"])
 
 
 def flush_wal(stanza: str) -> None:

@@ -3,7 +3,11 @@
 import contextlib
 import functools
 import io
+import os
+import socket
+import threading
 import time
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
@@ -11,6 +15,7 @@ from attempts import read_state, write_state
 from direct_access import require_reachable
 from pgbackrest import background_processes, push_file
 from programs import Failure
+from psycopg2 import extensions
 from repository import raw_info
 from stanza_servers import SLOT, connect, first_column
 from timeline_conflict import Conflict, read_conflict, write_conflict
@@ -18,14 +23,36 @@ from wal import SEGMENT, History, position
 from wal_retention import first_missing
 
 COPY_HEADER, COPY_TRAILER = 25, 2  # the bytes around a single value in COPY's binary format
+QUERY_TIMEOUT, FETCH_TIMEOUT = 20, 240  # seconds
 
 
-def connect_reader(stanza: str) -> Any:
+class TimedCursor(extensions.cursor):
+    """Closes the connection if a statement takes too long. A frozen server applies no timeout, and its kernel still acknowledges packets."""
+
+    @contextlib.contextmanager
+    def deadline(self, seconds: float) -> Iterator[None]:
+        with socket.socket(fileno=os.dup(self.connection.fileno())) as duplicate:
+            timer = threading.Timer(seconds, duplicate.shutdown, [socket.SHUT_RDWR])
+            timer.start()
+            try:
+                yield
+            finally:
+                timer.cancel()
+
+    def execute(self, *arguments: Any) -> None:
+        with self.deadline(QUERY_TIMEOUT):
+            super().execute(*arguments)
+
+    def copy_expert(self, *arguments: Any) -> None:
+        with self.deadline(FETCH_TIMEOUT):
+            super().copy_expert(*arguments)
+
+
+def connect_reader(stanza: str, **address: str) -> Any:
     """The role `rewind` may read the files of the data directory."""
-    connection = connect(
-        stanza, "postgres", user="rewind", application_name="second repository", tcp_user_timeout="10000"
-    )
-    connection.autocommit = True
+    options = {"user": "rewind", "application_name": "second repository", "tcp_user_timeout": "10000"}
+    connection = connect(stanza, "postgres", **options, **address)
+    connection.autocommit, connection.cursor_factory = True, TimedCursor
     return connection
 
 
@@ -37,8 +64,9 @@ def fetch(connection: Any, name: str) -> bytes:
     return output.getvalue()[COPY_HEADER:-COPY_TRAILER]
 
 
-def copy_file(stanza: str, timeline: int, name: str) -> None:
-    with contextlib.closing(connect_reader(stanza)) as connection:
+def copy_file(stanza: str, primary: Any, timeline: int, name: str) -> None:
+    """`primary`: a connection to the server that has the file."""
+    with contextlib.closing(connect_reader(stanza, host=primary.info.host, port=str(primary.info.port))) as connection:
         content = fetch(connection, name)
     try:
         push_file(stanza, name, content if name.endswith(".history") else content.ljust(SEGMENT, b"\0"))
@@ -81,7 +109,7 @@ class WalCopy:
         if self.next >= end:
             return
         require_reachable(self.stanza)
-        copy = functools.partial(copy_file, self.stanza, self.history.timeline)
+        copy = functools.partial(copy_file, self.stanza, self.connection, self.history.timeline)
         with ThreadPoolExecutor(max(2, background_processes())) as pool:
             for _ in pool.map(copy, map(self.history.file, range(self.next, end))):
                 self.next += 1
@@ -97,7 +125,7 @@ class WalCopy:
         self.history = History(timeline)
         if timeline > 1:
             self.history = History.read(timeline, fetch(self.connection, f"{name}.history").decode(errors="replace"))
-            copy_file(self.stanza, timeline, f"{name}.history")
+            copy_file(self.stanza, self.connection, timeline, f"{name}.history")
         current = self.current_segment()
         names = set(first_column(self.connection, "select pg_ls_dir('pg_wal', true, false)"))
         since = self.history.contiguous_since(names, current)

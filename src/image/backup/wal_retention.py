@@ -6,10 +6,10 @@ from collections.abc import Iterator
 from typing import Any
 
 import psycopg2
-from archive_slot import ensure_archive_slot, read_slot_state
+from archive_slot import SlotMissing, ensure_archive_slot, read_slot_state
 from pgbackrest import push_file
 from programs import Failure
-from psycopg2 import extras
+from psycopg2 import errors, extras
 from recovery_window import PrimaryState
 from repository import archive_entries, archive_entries_since, raw_info, read_history
 from stanza_servers import IS_SECOND, SLOT, Unreachable, addresses, connect, query_column
@@ -82,5 +82,8 @@ def replicator(stanza: str, address: dict[str, str]) -> Iterator[Any]:
         connection.autocommit = True
         try:
             yield connection.cursor()
+        except (errors.UndefinedObject, errors.DuplicateObject, errors.ObjectInUse, SlotMissing) as error:
+            # Another process has changed the slot. After a restore, Patroni drops it until `up` has applied the current settings.
+            raise Unreachable(f"the archive slot on {address['host']} has just changed: {error}".strip()) from error
         except psycopg2.Error as error:
             raise Failure(f"cannot update the archive slot on {address['host']}: {error}".strip()) from error

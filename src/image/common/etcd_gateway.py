@@ -4,8 +4,10 @@ import base64
 import json
 import ssl
 import urllib.request
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
+
+import certificate
 
 
 def encode(text: str) -> str:
@@ -23,3 +25,14 @@ def call(context: ssl.SSLContext, url: str, path: str, body: Mapping[str, Any], 
     )
     with urllib.request.urlopen(request, timeout=timeout, context=context) as response:
         return json.load(response)
+
+
+def call_any(urls: Sequence[str], path: str, body: Mapping[str, Any]) -> dict[str, Any]:
+    """Tries the members in turn, with the cluster's certificate. Raises OSError if none responds."""
+    last: OSError = OSError("no etcd member is configured")
+    for url in urls:
+        try:
+            return call(certificate.client_context(), url, path, body, timeout=3)
+        except OSError as error:
+            last = error
+    raise last

@@ -93,6 +93,7 @@ if __name__ == "__main__":
     if os.getpid() == 1:
         run_as_init(["env", f"PGOPTIONS={NO_TIMEOUTS}", "nice", "pgbackrest", "server"], before_stop)
     import patches
+    from archive_queue import NO_LIMIT, ArchiveQueue
     from machine_limits import MachineLimits
     from temp_file_guard import watch_temp_files
     from wal_directory import split_hard_links
@@ -103,5 +104,7 @@ if __name__ == "__main__":
     limits = MachineLimits(DATA)
     limits.write()
     threading.Thread(target=limits.watch, daemon=True).start()
+    os.environ.update(NO_LIMIT)
+    threading.Thread(target=ArchiveQueue(DATA).watch, daemon=True).start()
     sys.argv[1:] = [CONFIG]
     patches.run_patroni(CONFIG, start_server)

@@ -20,7 +20,7 @@ class Fault(NamedTuple):
     health: str
     text: str
     name: str  # the text without numbers, which change while the fault lasts
-    min_duration: float = MIN_DURATION
+    min_duration: float = MIN_DURATION  # 0 for a loss of WAL or backups, which is sent at once
     kind: str = ""  # the name of an alert, or lower-case words for a rule of this program
     instance: str = ""  # the container; empty for a fault of the whole cluster
     remedy: str = ""
@@ -92,7 +92,7 @@ def alert_fault(instance: str, limit: Limit, sample: Sample) -> Fault:
         health=limit["health"],
         text=fill_template(limit["says"], fields),
         name=fill_template(limit["says"], labels),
-        min_duration=max(MIN_DURATION, limit.get("lasts", 0)),
+        min_duration=0 if limit.get("isLoss") else max(MIN_DURATION, limit.get("lasts", 0)),
         kind=limit.get("name", ""),
         instance=instance,
         remedy=fill_template(limit.get("remedy", ""), fields),

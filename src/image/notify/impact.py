@@ -25,6 +25,8 @@ LIMITATIONS = {
     "PostgresSubscriptionStands": "reads on {instance} are stale",
 }
 BACKUP_FAULTS = {
+    "PostgresBackupsLost": "backups have vanished, so point-in-time recovery no longer reaches as far back",
+    "PostgresWalDropped": "point-in-time recovery does not cover new commits until the next backup has finished",
     "PostgresArchiveWaits": "WAL archiving is behind, so point-in-time recovery lacks the latest changes",
     "PostgresArchiveQueueFills": "WAL archiving is behind, so point-in-time recovery lacks the latest changes",
     "PostgresArchiveGap": "point-in-time recovery does not cover new commits until the next backup has finished",

@@ -4,8 +4,7 @@ import json
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
-import certificate
-from etcd_gateway import call, decode, encode
+from etcd_gateway import call_any, decode, encode
 from faults import SEVERITY, Fault, health_of
 
 RECOVERY_DELAY = 60  # seconds that an improvement must last before it is sent, so that flapping is reported once
@@ -40,8 +39,9 @@ def next_notification(
     if to != before.to:
         return after
     if health == before.health:
-        unknown = set(names) - set(before.faults)
-        return after if unknown and now - before.at >= REMINDER else None
+        unknown = [each for each in faults if each.name not in before.faults]
+        has_new_loss = any(each.min_duration == 0 for each in unknown)
+        return after if has_new_loss or (unknown and now - before.at >= REMINDER) else None
     is_better = SEVERITY.index(health) < SEVERITY.index(before.health)
     return None if is_better and stable_for < RECOVERY_DELAY else after
 
@@ -90,13 +90,7 @@ class NotificationStore:
         return bool(self.call_etcd("txn", {"compare": [same], "success": [change]}).get("succeeded"))
 
     def call_etcd(self, path: str, body: Mapping[str, Any]) -> Any:
-        last: OSError = OSError("no etcd member is configured")
-        for member in self.members:
-            try:
-                return call(certificate.client_context(), member, f"kv/{path}", body, timeout=3)
-            except OSError as error:
-                last = error
-        raise last
+        return call_any(self.members, f"kv/{path}", body)
 
 
 def packed(notification: Notification) -> str:

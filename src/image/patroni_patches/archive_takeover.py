@@ -8,7 +8,7 @@ import time
 from typing import Any
 
 import psycopg2
-from archive_slot import ensure_archive_slot, read_slot_state, retain_all_wal
+from archive_slot import SlotMissing, ensure_archive_slot, read_slot_state, retain_all_wal
 from local_server import connect_local, signal_archiver
 from wal import ARCHIVE_SLOT, SECOND_ARCHIVE_SLOT, SEGMENT
 from wal_directory import mark_inherited_ready
@@ -59,7 +59,7 @@ class ArchiveTakeover:
                     mark_inherited_ready(state.timeline, state.restart_lsn // SEGMENT)
                     # The archiver checks for queued files on any signal, and otherwise once a minute.
                     signal_archiver(self.server.is_running(), signal.SIGHUP)
-        except (psycopg2.Error, OSError, ValueError) as error:  # ValueError: the slot is gone
+        except (psycopg2.Error, OSError, SlotMissing) as error:
             # Without backups, the HA loop may have found out only now that the slot is unused, and have dropped it.
             if ARCHIVE_SLOT not in self.unused_slots:
                 print(

@@ -9,6 +9,7 @@ import time
 from collections.abc import Callable, Iterable
 from typing import Any
 
+from archive_queue import dropped_metrics
 from bootstrap_election import declared_nodes
 from drained import drained_containers
 from metrics import Metric, disk_metrics, render
@@ -53,6 +54,7 @@ class MetricsEndpoint:
             "memory": memory_metrics,
             "certificate": certificate_metrics,
             "packages": package_metrics,
+            "archive": dropped_metrics,
             "server": self.server_metrics,
         }
         found: list[Metric] = []

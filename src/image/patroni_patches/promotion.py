@@ -23,7 +23,7 @@ from files import read_text, write_text
 from local_server import children
 from patching import wrap
 from programs import Failure
-from repository import archive_entries, raw_info
+from repository import newest_archived_timeline
 from wal import newest_timeline
 
 # Seconds from the node's start to wait for the repository's first response, and between queries.
@@ -105,14 +105,10 @@ class UnusedTimeline:
         while True:
             if self.archives():
                 with contextlib.suppress(Failure, subprocess.SubprocessError):
-                    self.taken = newest_archived_timeline(self.config["postgresql"]["clone"]["stanza"])
+                    stanza = self.config["postgresql"]["clone"]["stanza"]
+                    self.taken = newest_archived_timeline(stanza, timeout=INTERVAL)
                     self.has_response.set()
             time.sleep(INTERVAL if time.monotonic() > self.deadline or self.has_response.is_set() else 0.5)
-
-
-def newest_archived_timeline(stanza: str) -> int:
-    stanza_info = raw_info(stanza, timeout=INTERVAL)
-    return newest_timeline(archive_entries(stanza_info)) if stanza_info["archive"] else 1
 
 
 # ---- The end of recovery

@@ -22,6 +22,10 @@ def ensure_archive_slot(cursor: Any, slot: str = ARCHIVE_SLOT) -> bool:
     return cursor.rowcount > 0
 
 
+class SlotMissing(Exception):
+    """Another process has dropped the slot."""
+
+
 class SlotState(NamedTuple):
     """A server's role, its slot's position, its timeline and the end of its WAL. Positions are in bytes."""
 
@@ -37,6 +41,8 @@ def read_slot_state(cursor: Any, slot: str = ARCHIVE_SLOT) -> SlotState:
             else ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int end,
         case when pg_is_in_recovery() then pg_last_wal_replay_lsn() else pg_current_wal_flush_lsn() end
         from pg_replication_slots where slot_name = '{slot}'""")
+    if not cursor.rowcount:
+        raise SlotMissing(f"there is no slot {slot}")
     ((is_primary, restart_lsn, timeline, end),) = cursor.fetchall()
     return SlotState(is_primary, position(restart_lsn), timeline, position(end))
 

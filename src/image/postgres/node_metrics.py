@@ -42,6 +42,7 @@ NODE_HELP = {
     "archive_waiting_seconds": "On a primary: age of the oldest WAL file that is waiting to be archived.",
     "archive_waiting_files": "On a primary: WAL files waiting to be archived.",
     "archive_queue_ratio": "On a primary: WAL waiting to be archived, as a fraction of the limit at which it is dropped.",
+    "archive_dropped_files": "WAL files that this node has dropped from the archive queue, until a backup follows them.",
     "transactions_total": "Completed transactions, by database and result.",
     "rows_written_total": "Rows inserted, updated or deleted, by database.",
     "rows_read_total": "Rows fetched, by database.",

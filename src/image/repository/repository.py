@@ -9,31 +9,45 @@ from typing import Any
 
 from direct_access import put_file
 from pgbackrest import list_files, pgbackrest, read_file, s3_key
-from wal import History, segment
+from wal import History, newest_timeline, segment
 
 LARGE_ARCHIVE = 2048  # WAL files
 LISTING_PROCESSES = 8
+MONTHLY = "monthly"  # the annotation of a backup that `retention` keeps beyond `days`
 
 
 def raw_info(stanza: str, **run_options: Any) -> dict[str, Any]:
-    """The output of `pgbackrest info`, which reads only the index files, without earlier databases of the same name. Raises Failure."""
+    """The output of `pgbackrest info`, which reads only the index files, without earlier databases of the same name. Backups that have only
+    their own WAL left are moved from `backup` to `monthly`. Raises Failure."""
     (stanza_info,) = json.loads(pgbackrest(stanza, "info", "--output=json", **run_options), strict=False)
     for kind in ("archive", "backup"):
         stanza_info[kind] = [
             each for each in stanza_info[kind] if each["database"]["id"] == stanza_info["db"][-1]["id"]
         ]
+    stanza_info["monthly"] = list(filter(is_monthly, stanza_info["backup"]))
+    stanza_info["backup"] = [each for each in stanza_info["backup"] if not is_monthly(each)]
     return stanza_info
+
+
+def is_monthly(backup: Mapping[str, Any]) -> bool:
+    return MONTHLY in (backup.get("annotation") or {})
+
+
+def first_continuous_file(stanza_info: dict[str, Any]) -> str:
+    """WAL files with a lower name belong to monthly backups."""
+    return stanza_info["backup"][0]["archive"]["start"] if stanza_info["monthly"] and stanza_info["backup"] else ""
 
 
 def info(stanza: str, **run_options: Any) -> dict[str, Any]:
     """Like `raw_info`, but backups whose files were deleted are moved from `backup` to `gone`."""
     stanza_info = raw_info(stanza, **run_options)
-    if stanza_info["backup"]:
+    if stanza_info["backup"] or stanza_info["monthly"]:
         files = list_files(stanza, f"backup/{stanza}", "--recurse", r"--filter=/backup\.manifest$", **run_options)
         with_manifest = {path.partition("/")[0] for path in files}
         is_complete = lambda backup: {backup["label"], *(backup["reference"] or [])} <= with_manifest
         stanza_info["gone"] = [each["label"] for each in stanza_info["backup"] if not is_complete(each)]
-        stanza_info["backup"] = list(filter(is_complete, stanza_info["backup"]))
+        for kind in ("backup", "monthly"):
+            stanza_info[kind] = list(filter(is_complete, stanza_info[kind]))
     return stanza_info
 
 
@@ -47,7 +61,10 @@ def restore_test_of(backup: Mapping[str, Any]) -> dict[str, Any]:
 
 def has_large_archive(stanza_info: dict[str, Any]) -> bool:
     """Whether listing all WAL files takes too long for `status`."""
-    counts = (segment(each["max"]) - segment(each["min"]) for each in stanza_info["archive"] if each.get("min"))
+    first = first_continuous_file(stanza_info)
+    counts = (
+        segment(each["max"]) - segment(max(first, each["min"])) for each in stanza_info["archive"] if each.get("min")
+    )
     return sum(counts) > LARGE_ARCHIVE
 
 
@@ -78,10 +95,16 @@ def is_archived(name: str) -> bool:
     return re.match(r"[0-9A-F]{24}(\.partial)?-", name) is not None
 
 
-def wal_files(stanza_info: dict[str, Any]) -> dict[str, int]:
-    """The segment number of each archived WAL file, by path."""
-    names = {path: os.path.basename(path) for path in archived_files(stanza_info)}
-    return {path: segment(name) for path, name in names.items() if is_archived(name)}
+def wal_files(stanza_info: dict[str, Any]) -> dict[str, float]:
+    """The Unix time at which each WAL file was archived, by the file's name in the repository."""
+    times = {os.path.basename(path): entry.get("time") for path, entry in archived_files(stanza_info).items()}
+    return {name: at for name, at in times.items() if is_archived(name)}
+
+
+def newest_archived_timeline(stanza: str, **run_options: Any) -> int:
+    stanza_info = raw_info(stanza, **run_options)
+    paths = [f"archive/{stanza}/{each['id']}" for each in stanza_info["archive"][-1:]]
+    return newest_timeline(name for path in paths for name in list_files(stanza, path, **run_options))
 
 
 def archive_entries(stanza_info: dict[str, Any], folder: str = "") -> dict[str, Any]:

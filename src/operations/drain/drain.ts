@@ -1,5 +1,8 @@
 import { containerOf, engineOf, findPingError } from "../../docker/clusterContainers.ts";
 import { type Container, HostUnreachable, ignoreNotRunning } from "../../docker/container.ts";
+import { describeLoss } from "../../features/backups/losses.ts";
+import { readBackups } from "../../features/backups/readBackups.ts";
+import { repositoriesOf } from "../../features/backups/services.ts";
 import { readDrainMark, writeDrainMark } from "../../features/drain/mark.ts";
 import { undrainCommand, withoutDrainedHosts } from "../../features/drain/runtime.ts";
 import { gather } from "../../health/gather.ts";
@@ -7,6 +10,7 @@ import { allHosts, describeAllowedHosts, findHost } from "../../model/addresses.
 import { type ClusterPlan, clientScope } from "../../model/clusterPlan.ts";
 import type { HostSpec } from "../../model/clusterSpec.ts";
 import { internalRoles } from "../../model/keys/schemas.ts";
+import { noAnswer } from "../../observe/evidence.ts";
 import { Connections, ServerUnavailable } from "../../postgres/connections.ts";
 import { isServerDown } from "../../postgres/readings.ts";
 import { sendSignal } from "../../postgres/reloadFiles.ts";
@@ -46,6 +50,7 @@ export async function drain({ stack, host: name, timeout, ...consent }: DrainOpt
       return judgement.successors;
     };
     await check();
+    await refuseUnseenLoss(plan, name);
     await awaitTransactions(inService, host, connections, timeout);
     for (const to of await check()) await switchover({ stack, to, ...consent });
   }
@@ -57,10 +62,21 @@ export async function drain({ stack, host: name, timeout, ...consent }: DrainOpt
   if (clientScope(rest).nodes.length === 1)
     say("No standby remains: there is no failover, and `readOnlyPort` has no server.");
   if (containers.includes("backup") && !rest.containers.some((each) => each.name === "backup-standby"))
-    say("The repository on this host gets no backups and no WAL meanwhile. The nodes keep that WAL.");
+    say(
+      "The repository on this host gets no backups and no WAL meanwhile. The primary keeps that WAL up to `backups.maxQueue`, and then drops it.",
+    );
   if (containers.includes("backup-second")) say("The second repository, which this host keeps, pauses meanwhile.");
   writeStdout(`Host ${name} is drained, and may be switched off. Afterwards: ${undrainCommand(stack, name)}\n`);
   return 0;
+}
+
+/** A stopped backup container would no longer report that backups have vanished. */
+async function refuseUnseenLoss(plan: ClusterPlan, host: string): Promise<void> {
+  for (const service of repositoriesOf(plan).filter((each) => each.host === host)) {
+    const states = await readBackups(plan, service).catch(noAnswer); // a fault of its own, which a drain may be meant to repair
+    const [loss] = "noAnswer" in states ? [] : states.flatMap((each) => describeLoss(each, plan.stack, service) ?? []);
+    if (loss) throw new Refusal(`A drain of host ${host} would hide that ${loss.detail}.\nWhat to do: ${loss.remedy}`);
+  }
 }
 
 async function runsNodeOrArbiter(plan: ClusterPlan, host: string): Promise<boolean> {

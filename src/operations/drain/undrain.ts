@@ -1,6 +1,7 @@
 import { describeMisplacedMembers } from "../../cluster/nodes/misplacedMembers.ts";
 import { awaitReplayed } from "../../cluster/nodes/switchover.ts";
 import { containerOf, engineOf, findPingError } from "../../docker/clusterContainers.ts";
+import { ignoreNotRunning } from "../../docker/container.ts";
 import { readDrainMark, writeDrainMark } from "../../features/drain/mark.ts";
 import { examineDeployments } from "../../health/checks/deployment.ts";
 import { findHost } from "../../model/addresses.ts";
@@ -39,8 +40,9 @@ export async function undrain({ stack, host: name, timeout }: UndrainOptions): P
     if (plan.restart === "always")
       for (const each of containers) await containerOf(plan, each).handle.update({ RestartPolicy: { Name: "always" } });
     await progress.step(`Waiting for host ${name} to catch up`, () => awaitCaughtUp(plan, name));
-    await sendSignal(containerOf(plan, `proxy-${name}`), "TTIN"); // after an interrupted `drain`
   } finally {
+    // After an interrupted `drain`, the proxy still runs, and refuses new connections.
+    await sendSignal(containerOf(plan, `proxy-${name}`), "TTIN").catch(ignoreNotRunning);
     // Also after a failure, so that `status` reports the host, and `up` repairs it.
     const mark = await readDrainMark(plan);
     if (findHost(mark.hosts, name))

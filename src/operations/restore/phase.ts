@@ -54,17 +54,18 @@ export interface Destination {
   readonly source: ClusterSpec;
   /** The name of the new stack; undefined for an in-place restore. */
   readonly as?: string | undefined;
+  readonly local?: boolean | undefined;
   /** A job container with a data volume of the new stack. One can only start once the stack is declared and has its image. */
   readonly volumeJob?: Pick<Container, "exec">;
 }
 
-export async function readPhase({ source, as, volumeJob }: Destination, directory = projectDir): Promise<Phase> {
+export async function readPhase({ source, as, local, volumeJob }: Destination, directory = projectDir): Promise<Phase> {
   if (!as) return otherVersionOf(source) ? "upgrading" : "established";
   if (volumeJob)
     return (await volumeJob.exec(["test", "-e", restorePaths.data])).exitCode === 0 ? "hasData" : "awaitingData";
   const file = join(directory, stackConfigPath(as));
   if (!existsSync(file)) return "undeclared";
-  if (!readFileSync(file, "utf8").includes(pendingRestoreLine(source.stack, as))) return "established";
+  if (!readFileSync(file, "utf8").includes(pendingRestoreLine(source.stack, as, local))) return "established";
   const { postgres } = await loadSpecFromFile(directory, as);
   return postgres === source.postgres ? "awaitingData" : "awaitingOtherVersion";
 }

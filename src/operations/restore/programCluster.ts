@@ -5,7 +5,8 @@ import { imageId, imageNameOf } from "../../docker/images.ts";
 import { JobContainer } from "../../docker/job.ts";
 import { chooseRepository, namesOf, type RepositoryName } from "../../features/backups/services.ts";
 import { renderReport } from "../../health/report.ts";
-import { paths } from "../../model/paths.ts";
+import { backupSecretsVolume } from "../../model/clusterPlan.ts";
+import { paths, secretsFolder } from "../../model/paths.ts";
 import { planCluster } from "../../plan/planCluster.ts";
 import { Connections } from "../../postgres/connections.ts";
 import { refuseOtherProject } from "../../pulumi/ownership.ts";
@@ -17,7 +18,7 @@ import { writeClusterRecord } from "../../runtime/clusterRecord.ts";
 import { say } from "../../util/progress.ts";
 import { UserError } from "../../util/userError.ts";
 import type { RestoreContext } from "./restoreJob.ts";
-import { refuseUnreachableHosts } from "./unreachableHosts.ts";
+import { refuseIncompleteCluster } from "./unreachableHosts.ts";
 
 // The first and the last step of a restore for a cluster that a user's own program declares. Neither runs that program, which
 // may have pending changes to other resources.
@@ -26,7 +27,7 @@ import { refuseUnreachableHosts } from "./unreachableHosts.ts";
 export async function prepareProgramCluster(stack: string, repository?: RepositoryName): Promise<RestoreContext> {
   const source = await loadProgramSpec(stack);
   const backups = chooseRepository(source, repository);
-  await refuseUnreachableHosts(source);
+  await refuseIncompleteCluster(source, backups);
   await refuseOtherProject(stack, { hosts: source.hosts });
   const plan = planCluster(source);
   const backup = containerOf(plan, "backup");
@@ -38,7 +39,12 @@ export async function prepareProgramCluster(stack: string, repository?: Reposito
       `The image or the configuration of ${stack} is not on this host. Run \`pulumi up\` first: it provides both, and stops if the data is missing.`,
     );
   }
-  const volumes = { [paths.config]: `${plan.configVolume}:ro` };
+  // An earlier release has left the secrets in the config volume.
+  const hasSecrets = await engine.getVolume(backupSecretsVolume(stack)).inspect().catch(ignoreNotFound);
+  const volumes = {
+    [paths.config]: plan.configVolume,
+    ...(hasSecrets && { [`${paths.config}/${secretsFolder}`]: `${backupSecretsVolume(stack)}:ro` }),
+  };
   await using job = await JobContainer.start({ stack, purpose: "secrets", image, volumes }, engine);
   const secrets = await job.run(["cat", `${paths.config}/${namesOf(backups).config}/secrets/secrets.conf`]);
   return { source, backups, plan, image, secrets, prepared: await prepareApplied(stack), inProgram: true };

@@ -1,3 +1,4 @@
+import type { BackupService } from "../../features/backups/services.ts";
 import { UserError } from "../../util/userError.ts";
 
 /** Where point-in-time recovery stops. */
@@ -12,13 +13,18 @@ export interface RecoveryTarget {
 const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000];
 
 /** Parses `--to`. Throws a UserError for an ambiguous time. A text that looks like a time is never taken for a restore point's name. */
-export function parseRecoveryTarget(to: string, now = Date.now(), defaultZone = localZone()): RecoveryTarget {
+export function parseRecoveryTarget(
+  to: string,
+  now = Date.now(),
+  defaultZone = localZone(),
+  option = "--to",
+): RecoveryTarget {
   if (/^[0-9A-F]{1,8}\/[0-9A-F]{1,8}$/i.test(to)) return { type: "lsn", target: to, text: `the WAL position ${to}` };
   const { parts, rest, isTime } = parseParts(to.trim(), now, defaultZone);
   if (!isTime) return { type: "name", target: to, text: `the restore point ${to}` };
   const refuse: (reason: string) => never = (reason) => {
     throw new UserError(
-      `--to "${to}" is not a valid time: ${reason}. Write "2026-12-17 10:00", "2026-12-17 10:00 Europe/Berlin", 2026-12-17T10:00Z, or "2 hours ago".`,
+      `${option} "${to}" is not a valid time: ${reason}. Write "2026-12-17 10:00", "2026-12-17 10:00 Europe/Berlin", 2026-12-17T10:00Z, or "2 hours ago".`,
     );
   };
   if (rest !== "") refuse(explainUnparsed(rest));
@@ -37,10 +43,20 @@ export function parseRecoveryTarget(to: string, now = Date.now(), defaultZone = 
   const displayZone = zone.includes("/") ? zone : defaultZone;
   const wall = new Date(at + offsetAt(at, displayZone)).toISOString().replace("T", " ");
   const text = `${wall.slice(0, wall.slice(17, 19) === "00" ? 16 : 19)} ${offsetText(at, displayZone)} (${displayZone})`;
-  if (at > now) throw new UserError(`--to "${to}" is in the future: that is ${text}.`);
+  if (at > now) throw new UserError(`${option} "${to}" is in the future: that is ${text}.`);
   const fraction = /\.(\d+)$/.exec(clock ?? "")?.[1] ?? wall.slice(20, 23);
   const micros = fraction.padEnd(6, "0").slice(0, 6);
   return { type: "time", target: `${wall.slice(0, 19)}.${micros}${offsetText(at, displayZone)}`, text };
+}
+
+/** Parses `--repository-at`, and returns the time as pgBackRest takes it. */
+export function parseRepositoryTime(text: string | undefined, { repository }: BackupService): string | undefined {
+  if (text === undefined) return undefined;
+  if (!repository.s3)
+    throw new UserError("--repository-at needs a bucket with versioning. A folder or a volume keeps no earlier state.");
+  const { type, target } = parseRecoveryTarget(text, Date.now(), localZone(), "--repository-at");
+  if (type !== "time") throw new UserError(`--repository-at takes a time, such as "2026-12-17 10:00", not "${text}".`);
+  return target;
 }
 
 /** The parts of a time. Each may occur at most once, in any order. */

@@ -2,7 +2,8 @@ import { isDeepStrictEqual } from "node:util";
 import { imageOf } from "../../docker/buildImage.ts";
 import { containerOf } from "../../docker/clusterContainers.ts";
 import type { Container } from "../../docker/container.ts";
-import { RecoveryTargetNotCovered, runRestore } from "../../features/backups/runRestore.ts";
+import { readStoredBackups } from "../../features/backups/readBackups.ts";
+import { RecoveryTargetNotCovered, RepositoryFailure, runRestore } from "../../features/backups/runRestore.ts";
 import {
   type BackupService,
   chooseRepository,
@@ -14,6 +15,7 @@ import { type ClusterPlan, clientScope, dockerCommand, repositoryContainers } fr
 import { type ClusterSpec, stackConfigPath } from "../../model/clusterSpec.ts";
 import { paths } from "../../model/paths.ts";
 import { otherVersionOf, versionOf, versions } from "../../model/postgres/versions.ts";
+import { scopesOfOtherVersions } from "../../plan/otherVersions.ts";
 import { planCluster } from "../../plan/planCluster.ts";
 import { loadSpecFromFile, readStackFile } from "../../plan/stackFile/fromFile.ts";
 import { specFromText, withoutOtherVersionNodes, withVersion } from "../../plan/stackFile/versionEdits.ts";
@@ -21,18 +23,21 @@ import { refuseOtherProject } from "../../pulumi/ownership.ts";
 import type { Prepared } from "../../pulumi/prepared.ts";
 import { imageBuildOnly, preflightDrift } from "../../pulumi/programVariables.ts";
 import { runPulumi } from "../../pulumi/runPulumi.ts";
+import { ensureStack } from "../../pulumi/stack.ts";
 import { hasStackFile } from "../../reconcile/loadPlan.ts";
 import { prepare } from "../../toolchain/prepare.ts";
 import { commandLine, shellQuote } from "../../util/commandLine.ts";
-import { say } from "../../util/progress.ts";
+import { createProgress, say } from "../../util/progress.ts";
 import { projectDir } from "../../util/project.ts";
 import { confirm, isInteractive } from "../../util/prompt.ts";
 import { interruptibly } from "../../util/signals.ts";
 import { Refusal, UserError } from "../../util/userError.ts";
 import { up } from "../up/up.ts";
+import { localStackFile, refuseAbsentVolume } from "./localStack.ts";
+import { suggestOtherRepository } from "./otherRepository.ts";
 import { type Destination, nextStep, readPhase, type Step } from "./phase.ts";
 import { prepareProgramCluster, startProgramCluster } from "./programCluster.ts";
-import { parseRecoveryTarget, type RecoveryTarget, targetOptions } from "./recoveryTarget.ts";
+import { parseRecoveryTarget, parseRepositoryTime, type RecoveryTarget, targetOptions } from "./recoveryTarget.ts";
 import { buildPasswordQuery } from "./restoredPasswords.ts";
 import { markRestored, retryAdvice, writeStackFile } from "./restoredStack.ts";
 import {
@@ -48,7 +53,7 @@ import {
   transferData,
 } from "./restoreJob.ts";
 import { chooseSeedNodes, discardRestored, type Primaries, readPrimaries, swapData } from "./swapData.ts";
-import { refuseUnreachableHosts } from "./unreachableHosts.ts";
+import { refuseIncompleteCluster } from "./unreachableHosts.ts";
 
 interface RestoreOptions {
   /** The stack whose backups are restored. Its cluster need not exist any more. */
@@ -65,6 +70,10 @@ interface RestoreOptions {
   /** The PostgreSQL version that served clients at the recovery target, if there has been an upgrade since. */
   readonly postgres?: number;
   readonly repository?: RepositoryName;
+  /** The time as of which a bucket with versioning is read. */
+  readonly repositoryAt?: string;
+  /** With `as`: one node on the current Docker Engine, which only reads the repository and contacts none of the stack's hosts. */
+  readonly local?: boolean;
   readonly yes?: boolean;
 }
 
@@ -73,7 +82,7 @@ interface RestoreOptions {
  * the current data, which is kept aside. Returns the exit code.
  */
 export async function restore(options: RestoreOptions): Promise<number> {
-  const { stack, as, to, postgres } = options;
+  const { stack, as, to, backup, postgres } = options;
   // Parsed once, because "an hour ago" would move between attempts.
   const target = to === undefined ? undefined : parseRecoveryTarget(to);
   const tried: number[] = [];
@@ -81,13 +90,16 @@ export async function restore(options: RestoreOptions): Promise<number> {
     try {
       return await restoreVersion({ ...options, ...(version && { postgres: version }) }, target);
     } catch (error) {
-      if (!(error instanceof RecoveryTargetNotCovered)) throw error;
+      if (!(error instanceof RepositoryFailure)) throw error;
       // Each PostgreSQL version has its own backups, so a target before an upgrade is in those of the previous version.
-      version =
-        postgres === undefined && target ? error.otherVersions.find((each) => !tried.includes(each)) : undefined;
-      if (version === undefined) throw new UserError(as ? `${error.message}\n${retryAdvice(as)}` : error.message);
+      const mayBeOlder = error instanceof RecoveryTargetNotCovered && postgres === undefined && (target || backup);
+      version = mayBeOlder ? error.otherVersions.find((each) => !tried.includes(each)) : undefined;
+      if (version === undefined)
+        throw new UserError(
+          `${error.message}${await suggestOtherRepository(options)}${as ? `\n${retryAdvice(as)}` : ""}`,
+        );
       if (!as) {
-        const command = `${commandLine("restore")} --stack ${stack} --as NEW --postgres ${version}${to ? ` --to ${shellQuote(to)}` : ""}`;
+        const command = `${commandLine("restore")} --stack ${stack} --as NEW --postgres ${version}${to ? ` --to ${shellQuote(to)}` : ""}${backup ? ` --backup ${shellQuote(backup)}` : ""}`;
         throw new UserError(
           `${error.message}\nThe backups of PostgreSQL ${version} may cover this recovery target. To restore them as a new stack: ${command}`,
         );
@@ -101,15 +113,16 @@ export async function restore(options: RestoreOptions): Promise<number> {
 }
 
 /** Lists the other PostgreSQL versions of which the repository has backups, newest first. */
-async function findOtherVersions(job: Container, { source }: RestoreRun): Promise<readonly number[]> {
-  const stanzas: readonly { name: string; backup: unknown[] }[] = JSON.parse(
-    await job.run(["pgbackrest", "info", "--output=json"]),
+async function findOtherVersions(
+  job: Container,
+  { source, backups, repositoryAt }: RestoreRun,
+): Promise<readonly number[]> {
+  const scopes = scopesOfOtherVersions(source);
+  // Without any, a bucket's earlier state is an error, which the caller is about to report for this version.
+  const stored = await readStoredBackups(job, backups, scopes, repositoryAt).catch((error) =>
+    repositoryAt && error instanceof UserError ? [] : Promise.reject(error),
   );
-  const otherVersions = versions.filter((version) => version !== versionOf(source)).toSorted((a, b) => b - a);
-  return otherVersions.filter((postgres) => {
-    const { stanza } = clientScope(planCluster({ ...source, postgres }));
-    return stanzas.some(({ name, backup }) => name === stanza && backup.length > 0);
-  });
+  return scopes.filter(({ name }) => stored.some(({ scope }) => scope === name)).map(({ postgres }) => postgres);
 }
 
 async function restoreVersion(options: RestoreOptions, target: RecoveryTarget | undefined): Promise<number> {
@@ -118,9 +131,15 @@ async function restoreVersion(options: RestoreOptions, target: RecoveryTarget | 
     throw new UserError(
       "Give either --as NEW, which restores into a new stack, or --in-place, which replaces the data of this stack.",
     );
+  if (options.local && !as)
+    throw new UserError("--local needs --as NEW: it restores into a new stack on this machine.");
   if (as === stack)
     throw new UserError("--as needs the name of a new stack. To replace the data of this stack, use --in-place.");
-  const goal = target ? `back to ${target.text}` : "to the latest archived state";
+  const goal = target
+    ? `back to ${target.text}`
+    : options.backup
+      ? `as far as the backup ${options.backup} reaches`
+      : "to the latest archived state";
   const context = await (hasStackFile(stack) ? prepareStack(options, goal) : prepareProgram(options, goal));
   const { plan, image } = context;
   const primaries = await readPrimaries(plan);
@@ -137,14 +156,14 @@ async function restoreVersion(options: RestoreOptions, target: RecoveryTarget | 
         say(`The next restore reuses the files that were copied to ${node}. To delete them instead: ${remove}`);
       }
       if (interrupted.aborted) say(`Interrupted. ${as ? retryAdvice(as) : "Nothing was changed."}`);
-      else if (error instanceof RecoveryTargetNotCovered)
-        throw error; // `restore` may try another version
+      else if (error instanceof RepositoryFailure)
+        throw error; // `restore` may try another version, or name the other repository
       else throw as && error instanceof UserError ? new UserError(`${error.message}\n${retryAdvice(as)}`) : error;
     }
     return interrupted.reason as number | undefined;
   });
   if (interruption) return interruption;
-  if (as) markRestored(stack, as);
+  if (as) markRestored(stack, as, options.local);
   const refusal = inPlace ? await confirmAndSwap(run, primaries, goal) : 0;
   if (refusal) return refusal;
   const exitCode = await (run.inProgram ? startProgramCluster(run) : startStack(plan.stack));
@@ -169,27 +188,32 @@ async function startStack(stack: string): Promise<number> {
 
 /** Prepares a restore from a stack file: writes the new stack's file for `--as`, and builds the image. */
 async function prepareStack(options: RestoreOptions, goal: string): Promise<RestoreContext> {
-  const { stack, as } = options;
+  const { stack, as, local } = options;
   const current = await loadSpecFromFile(projectDir, stack);
   const text = await stackFileToRestore(current, options);
   const source = specFromText(stack, text);
-  const backups = chooseRepository(source, options.repository);
-  await refuseUnreachableHosts(source);
+  const { host, ...withoutHost } = chooseRepository(source, options.repository);
+  const backups = local || host === undefined ? withoutHost : { ...withoutHost, host };
+  const repositoryAt = parseRepositoryTime(options.repositoryAt, backups);
+  if (!local) await refuseIncompleteCluster(source, backups);
   say(`${as ?? stack}: restoring ${goal}`);
-  if (!isMultiHost(source)) await prepare({ docker: "install", baseImage: true });
-  await refuseOtherProject(stack, { hosts: source.hosts });
-  if (as && (await nextStepOrRefuse({ source, as })) === "writeStackFile") await writeStackFile(source, text, as);
+  if (local || !isMultiHost(source)) await prepare({ docker: "install", baseImage: true });
+  await (local ? refuseAbsentVolume(stack, backups) : refuseOtherProject(stack, { hosts: source.hosts }));
+  if (as && (await nextStepOrRefuse({ source, as, local })) === "writeStackFile")
+    await writeStackFile(stack, local ? localStackFile(text) : text, as, local);
   const spec = await loadSpecFromFile(projectDir, as ?? stack);
   const plan = planCluster(spec);
   const prepared = await prepare({ pulumi: true, stack: plan.stack });
-  await buildImage(prepared, plan);
+  await ensureStack(prepared, stack, createProgress()); // on another machine, Pulumi needs it to decrypt the secrets
   const secrets = await readRepositorySecrets(prepared, stack, backups);
-  if (source.postgres === current.postgres) await archiveCurrentWal(planCluster(source), backups);
-  return { source, backups, secrets, plan, prepared, image: imageOf(spec).name };
+  await buildImage(prepared, plan);
+  if (!local && !repositoryAt && source.postgres === current.postgres)
+    await archiveCurrentWal(planCluster(source), backups);
+  return { source, backups, secrets, repositoryAt, plan, prepared, image: imageOf(spec).name };
 }
 
 async function prepareProgram(
-  { stack, as, postgres, repository }: RestoreOptions,
+  { stack, as, postgres, repository, repositoryAt }: RestoreOptions,
   goal: string,
 ): Promise<RestoreContext> {
   const context = await prepareProgramCluster(stack, repository);
@@ -197,10 +221,11 @@ async function prepareProgram(
     throw new UserError(
       `--as and --postgres need a stack file, and a program declares ${stack}. Use --in-place or --database.`,
     );
+  const time = parseRepositoryTime(repositoryAt, context.backups);
   await nextStepOrRefuse(context);
   say(`${stack}: restoring ${goal}`);
-  await archiveCurrentWal(context.plan, context.backups);
-  return context;
+  if (!time) await archiveCurrentWal(context.plan, context.backups);
+  return { ...context, repositoryAt: time };
 }
 
 /** Returns the step that phase.ts gives for the destination, or throws its refusal as a UserError. `volume`: that of `volumeJob`. */
@@ -255,8 +280,8 @@ interface RestoreRun extends RestoreContext {
  * in-place restore, because they have no backup from before the recovery target.
  */
 async function restoreScopes(run: RestoreRun, interrupted: AbortSignal): Promise<readonly string[]> {
-  const { options, target, source, plan, seedNodes } = run;
-  const { as, inPlace, takeOver, backup } = options;
+  const { options, target, source, plan, seedNodes, repositoryAt } = run;
+  const { as, inPlace, takeOver, backup, local } = options;
   const sources = planCluster(source);
   const isSubscriber = ({ name }: { readonly name: string }) =>
     plan.logical !== undefined && name !== plan.logical.publisher;
@@ -267,7 +292,7 @@ async function restoreScopes(run: RestoreRun, interrupted: AbortSignal): Promise
   );
   const emptyStanzas: string[] = [];
   for (const [index, scope] of scopes) {
-    const { stanza } = sources.scopes[index]!;
+    const { stanza } = local ? clientScope(sources) : sources.scopes[index]!;
     const node = plan.nodes.find((node) => node.name === seedNodes[index])!;
     await using job = await startRestoreJob(run, node);
     await using receiver = await startReceiverJob(run, node);
@@ -276,7 +301,7 @@ async function restoreScopes(run: RestoreRun, interrupted: AbortSignal): Promise
     interrupted.throwIfAborted();
     if (as) {
       await nextStepOrRefuse({ source, as, volumeJob }, node.keeps.volume);
-      await refuseExistingStanza(job.container, run.backups, scope.stanza, as);
+      if (!local) await refuseExistingStanza(job.container, run.backups, scope.stanza, as);
     } else if (!takeOver) await refuseOtherWriter(run, job.container, volumeJob, stanza);
     await job.container.run(["sh", "-c", `cat > ${passwordsFile}`], await buildPasswordQuery(run, scope));
     const subscribes = isSubscriber(scope);
@@ -284,7 +309,10 @@ async function restoreScopes(run: RestoreRun, interrupted: AbortSignal): Promise
     const recovery = subscribes ? [...targetOptions(subscriberTarget), "--follows"] : targetOptions(target, backup);
     const report = (line: string) => say(plan.scopes.length > 1 ? `${scope.name}: ${line}` : line);
     const findVersions = subscribes ? undefined : () => findOtherVersions(job.container, run);
-    const reached = await runRestore(job.container, [stanza, data, ...recovery], report, findVersions);
+    const reached = await runRestore(job.container, [stanza, data, ...recovery], report, {
+      repositoryAt,
+      findOtherVersions: findVersions,
+    });
     if (receiver && reached !== null) {
       report(`transferring the restored data to host ${node.host}`);
       await transferData(job.container, volumeJob, data, report);

@@ -2,6 +2,7 @@ import pg from "pg";
 import { containerOf } from "../../docker/clusterContainers.ts";
 import type { Container } from "../../docker/container.ts";
 import { findDiskShortages } from "../../docker/diskNeeds.ts";
+import { readBackups } from "../../features/backups/readBackups.ts";
 import { chooseRepository, type RepositoryName } from "../../features/backups/services.ts";
 import { restoreTemporaryCopy } from "../../features/backups/temporaryCopy.ts";
 import { type ClusterPlan, clientScope } from "../../model/clusterPlan.ts";
@@ -19,7 +20,8 @@ import { confirm, isInteractive } from "../../util/prompt.ts";
 import { until } from "../../util/until.ts";
 import { Refusal, UserError } from "../../util/userError.ts";
 import { copyDatabase, readDatabaseSize } from "./copyDatabase.ts";
-import { parseRecoveryTarget, targetOptions } from "./recoveryTarget.ts";
+import { suggestOtherRepository } from "./otherRepository.ts";
+import { parseRecoveryTarget, parseRepositoryTime, targetOptions } from "./recoveryTarget.ts";
 import { type DatabaseState, describeFailedCopy, type Replacement, replaceDatabase } from "./replaceDatabase.ts";
 
 export interface RestoreDatabaseOptions {
@@ -29,6 +31,7 @@ export interface RestoreDatabaseOptions {
   readonly to?: string;
   readonly backup?: string;
   readonly repository?: RepositoryName;
+  readonly repositoryAt?: string;
   readonly yes?: boolean;
 }
 
@@ -42,16 +45,24 @@ export async function restoreDatabase(options: RestoreDatabaseOptions): Promise<
   const plan = await loadPlan(stack);
   refuseUnsupported(plan, database);
   const second = options.repository === "second" ? chooseRepository(plan, "second") : undefined;
+  const repositoryAt = parseRepositoryTime(options.repositoryAt, second ?? chooseRepository(plan));
   await prepare({ docker: "answers", cluster: stack });
   const { exists, container } = await inspectPrimary(plan, database);
   const { rows } = await withConnection(container, (client) => client.query(neededSettings));
   const settings = rows.map(({ option }) => option);
-  if (exists && target === undefined) {
+  const isMonthly =
+    backup !== undefined &&
+    (await readBackups(plan, second)).some(({ monthly }) => monthly.some(({ label }) => label === backup));
+  if (exists && target === undefined && !isMonthly) {
     throw new UserError(
       `Database ${database} exists, so --to is required: the time to which it is to be restored, such as --to "2026-12-17 10:00"`,
     );
   }
-  const goal = target ? `back to ${target.text}` : "as it was when it was dropped";
+  const goal = target
+    ? `back to ${target.text}`
+    : isMonthly
+      ? `from the backup ${backup}`
+      : "as it was when it was dropped";
   say(`${stack}: restoring database ${database} ${goal}`);
   const question = `Replace the current database ${database}? It is kept under another name; its clients can use it until the restore ends, and are then disconnected.`;
   if (exists && !yes && isInteractive() && !(await confirm(question))) {
@@ -59,7 +70,11 @@ export async function restoreDatabase(options: RestoreDatabaseOptions): Promise<
     return 1;
   }
   const recovery = [...targetOptions(target, backup), ...(target ? [] : [`--before-drop=${database}`])];
-  await using copy = await restoreTemporaryCopy(plan, clientScope(plan), say, recovery, second);
+  await using copy = await restoreTemporaryCopy(plan, clientScope(plan), say, recovery, second, { repositoryAt }).catch(
+    async (error) => {
+      throw error instanceof UserError ? new UserError(error.message + (await suggestOtherRepository(options))) : error;
+    },
+  );
   const limit = await startRestoredServer(copy.container, settings, database, target === undefined);
 
   // Read again, because a failover may have happened during the recovery.

@@ -32,6 +32,8 @@ export interface RestoreContext {
   readonly source: ClusterSpec;
   readonly backups: BackupService;
   readonly secrets: string;
+  /** The time as of which the bucket is read. */
+  readonly repositoryAt?: string | undefined;
   /** The stack that is restored into. */
   readonly plan: ClusterPlan;
   readonly image: string;
@@ -52,7 +54,7 @@ export async function startRestoreJob(restore: RestoreContext, node?: NodePlan):
   // Data that is restored on another host than the node's needs only a scratch volume.
   const needsTransfer = node && isOnOtherHost(backups, node);
   const dataVolume = needsTransfer ? undefined : node?.keeps.volume;
-  const engine = engineOf(source, s3 && node ? node.host : backups.host);
+  const engine = engineOf(plan, s3 && node ? node.host : backups.host);
   if (!node) await engine.createVolume({ Name: volumeOf(stack, backups), Labels: stackLabels(stack) });
   else if (!needsTransfer) await provideDataVolume({ engine, stack: plan.stack, image }, node);
   const job = await JobContainer.start(

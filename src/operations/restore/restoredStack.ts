@@ -4,9 +4,10 @@ import { parseDocument } from "yaml";
 import { refuseUnavailablePorts } from "../../docker/ports.ts";
 import { pendingRestoreMarker } from "../../features/backups/preflight.ts";
 import type { ClusterPlan, PortPlan } from "../../model/clusterPlan.ts";
-import { type ClusterSpec, projectName, stackConfigPath } from "../../model/clusterSpec.ts";
+import { projectName, stackConfigPath } from "../../model/clusterSpec.ts";
 import { planCluster } from "../../plan/planCluster.ts";
 import { loadSpecFromFile } from "../../plan/stackFile/fromFile.ts";
+import { specFromText } from "../../plan/stackFile/versionEdits.ts";
 import { commandLine } from "../../util/commandLine.ts";
 import { say } from "../../util/progress.ts";
 import { projectDir } from "../../util/project.ts";
@@ -18,18 +19,18 @@ export const retryAdvice = (stack: string) =>
   `Try again, with another --to if necessary, or remove the incomplete stack ${stack}: ${commandLine("destroy")} --stack ${stack} --delete-data; rm ${stackConfigPath(stack)}`;
 
 /** The first line of the new stack's file until the data is restored. Without this marker, `up` would create an empty database. */
-export const pendingRestoreLine = (stack: string, as: string) =>
-  `${pendingRestoreMarker}${commandLine("restore")} --stack ${stack} --as ${as}\n`;
+export const pendingRestoreLine = (stack: string, as: string, local = false) =>
+  `${pendingRestoreMarker}${commandLine("restore")} --stack ${stack} --as ${as}${local ? " --local" : ""}\n`;
 
-export function markRestored(stack: string, as: string): void {
+export function markRestored(stack: string, as: string, local?: boolean): void {
   const file = join(projectDir, stackConfigPath(as));
   const text = readFileSync(file, "utf8");
-  replaceFile(file, text.replace(pendingRestoreLine(stack, as), `# Restored from the backups of ${stack}.\n`));
+  replaceFile(file, text.replace(pendingRestoreLine(stack, as, local), `# Restored from the backups of ${stack}.\n`));
 }
 
 /** Writes the new stack's file: `text`, the file of the source stack, with free ports and marked as waiting for its data. */
-export async function writeStackFile(spec: ClusterSpec, text: string, as: string): Promise<void> {
-  const { stack } = spec;
+export async function writeStackFile(stack: string, text: string, as: string, local?: boolean): Promise<void> {
+  const spec = specFromText(stack, text);
   const file = join(projectDir, stackConfigPath(as));
   const document = parseDocument(text);
   const plan = planCluster({ ...spec, stack: as });
@@ -47,7 +48,7 @@ export async function writeStackFile(spec: ClusterSpec, text: string, as: string
   const hasCronJobs = plan.scopes.some(({ settings }) => /\bpg_cron\b/.test(settings));
   // The effects of pg_cron jobs, such as sending mail, are meant for the original cluster only.
   if (hasCronJobs) document.setIn([...configPath("parameters"), "cron.launch_active_jobs"], false);
-  replaceFile(file, pendingRestoreLine(stack, as) + document.toString());
+  replaceFile(file, pendingRestoreLine(stack, as, local) + document.toString());
   try {
     await loadSpecFromFile(projectDir, as);
   } catch (error) {

@@ -1,7 +1,7 @@
 import { dataVolumes } from "../../cluster/nodes/volumes.ts";
 import { containerOf, findReachableEngines } from "../../docker/clusterContainers.ts";
 import { describeError } from "../../docker/describeError.ts";
-import { refuseUnknownRoutes, refuseUnreachableHosts } from "../../features/clientHosts/lockout.ts";
+import { refuseHostsWithOldFiles, refuseUnknownRoutes } from "../../features/clientHosts/lockout.ts";
 import { refuseDrainedHosts } from "../../features/drain/preflight.ts";
 import { upgradeCommand } from "../../features/upgrade/sides.ts";
 import { repositoryContainers } from "../../model/clusterPlan.ts";
@@ -125,7 +125,7 @@ async function cutOver({ stack, allowDataLoss = false, allowLockout }: UpgradeOp
   const { plan, text, current, other } = readStack(stack);
   specFromText(stack, withVersion(stack, text, other!)); // throws if that version lacks a declared parameter
   if (!allowLockout) {
-    if (other! > current) await refuseUnreachableHosts(plan, "the addresses of the new nodes");
+    if (other! > current) await refuseHostsWithOldFiles(plan, "the addresses of the new nodes");
     await refuseUnknownRoutes(
       plan,
       plan.scopes.flatMap(({ follows, nodes }) => (follows ? nodes : [])),
@@ -181,7 +181,7 @@ async function removeNodes(stack: string): Promise<number> {
     scopes.map(({ stanza }) => `${containerOf(plan, name).dockerCommand("exec")} backup forget ${stanza}`),
   );
   say(
-    `Their backups are kept too, for \`restore --postgres ${other}\`. To delete them after the ${plan.backups.days}-day retention period: ${forget.join("; ")}`,
+    `Their backups are kept too, for \`restore --postgres ${other}\`. To delete them after the ${plan.backups.monthly ? `${plan.backups.monthly} months of \`backups.monthly\`` : `${plan.backups.days}-day retention period`}: ${forget.join("; ")}`,
   );
   return 0;
 }

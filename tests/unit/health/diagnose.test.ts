@@ -109,7 +109,12 @@ describe("a full disk under the primary", () => {
 });
 
 test.for<[Partial<Evidence>, string]>([
-  [{ backups: [{ scope: "unit", failures: 0, backups: [], damage: [], restorableSince: 0 }] }, "Backups work"],
+  [
+    {
+      backups: [{ scope: "unit", failures: 0, backups: [], monthly: [], periods: [], damage: [], restorableSince: 0 }],
+    },
+    "Backups work",
+  ],
   [{}, "not possible until a backup has finished"],
   [{ backups: silent }, "is unknown"],
   [withStopped(healthy, "backup"), "no backups are taken"],

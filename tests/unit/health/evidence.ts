@@ -95,6 +95,13 @@ export function evidenceOf(plan: ClusterPlan, changes: Readonly<Record<string, P
       },
     },
     arbiter: { alive: names, watched: names },
-    backups: plan.scopes.map(({ name }) => ({ scope: name, failures: 0, backups: [], damage: [] })),
+    backups: plan.scopes.map(({ name }) => ({
+      scope: name,
+      failures: 0,
+      backups: [],
+      monthly: [],
+      periods: [],
+      damage: [],
+    })),
   };
 }

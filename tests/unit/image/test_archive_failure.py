@@ -12,6 +12,7 @@ with mock.patch.dict(
     sys.modules, psycopg2=mock.MagicMock(), psutil=mock.MagicMock(), yaml=mock.MagicMock()
 ):  # which only the image has
     import archive_failure
+    import archive_queue
     import wal_directory
 
 
@@ -22,7 +23,7 @@ class Waiting(unittest.TestCase):
         self.wal = f"{folder.name}/pg_wal"
         os.makedirs(f"{self.wal}/archive_status")
         config = f"{folder.name}/pgbackrest.conf"
-        self.write(config, b"[global:archive-push]\narchive-push-queue-max=1000\n")
+        self.write(config, b"[global:archive-push]\narchive-push-queue-max=33554432\n")
         environment = mock.patch.dict(os.environ, PGBACKREST_CONFIG_PATH=folder.name)
         environment.start()
         self.addCleanup(environment.stop)
@@ -58,16 +59,34 @@ class Waiting(unittest.TestCase):
         self.assertFalse(archive_failure.can_skip(f"{self.wal}/{file_name(2, 3)}", archive_failure.DUPLICATE))
         self.assertFalse(archive_failure.can_skip(f"{self.wal}/{file_name(1, 3)}", 82))
 
-    def test_the_limit_holds_by_the_size_that_is_there(self) -> None:
-        self.add("00000002.history", 1, "ready")  # the first, for pgBackRest
-        names = [file_name(2, each) for each in range(1, 4)]
-        for name in names[:2]:
-            self.add(name, 400, "ready")
-        self.assertFalse(archive_failure.can_skip(f"{self.wal}/{names[0]}", 82))
-        self.add(names[2], 400, "ready")
-        self.assertFalse(archive_failure.can_skip(f"{self.wal}/00000002.history", 82))
-        self.assertEqual(self.with_status("ready"), ["00000002.history"])
-        self.assertEqual(self.with_status("done"), names)
+    def test_the_queue_is_dropped_beyond_its_limit_and_that_is_reported_until_a_backup_follows(self) -> None:
+        data, names = os.path.dirname(self.wal), [file_name(2, each) for each in range(1, 4)]
+        self.write(f"{data}/postgresql.conf", b"archive_command = 'pgbackrest --stanza=shop archive-push'\n")
+        self.add("00000002.history", 1, "ready")
+        backups = [{"archive": {"start": file_name(2, 1)}}]
+
+        def count_after_check() -> list[float]:
+            archive_queue.ArchiveQueue(data).check()
+            return [each.value for each in archive_queue.dropped_metrics()]
+
+        with (
+            mock.patch.multiple(
+                archive_queue,
+                DROPPED=f"{data}/dropped.json",
+                kill_pushes=mock.Mock(),
+                raw_info=lambda *_, **__: {"backup": backups},
+            ),
+            mock.patch("builtins.print"),
+        ):
+            for name in names[:2]:
+                self.add(name, 1, "ready")
+            self.assertEqual(count_after_check(), [])
+            self.add(names[2], 1, "ready")
+            self.assertEqual(count_after_check(), [3])
+            self.assertEqual((self.with_status("ready"), self.with_status("done")), (["00000002.history"], names))
+            self.assertEqual(count_after_check(), [3])
+            backups.append({"archive": {"start": file_name(2, 4)}})
+            self.assertEqual(count_after_check(), [])
 
 
 if __name__ == "__main__":

@@ -34,7 +34,8 @@ class Attempts(unittest.TestCase):
         for after in ({"pg-1": "10:00"}, {"pg-1": "10:00", "pg-2": "10:05"}, {}):
             with self.subTest(after=after):
                 self.assertIsInstance(self.fail([both, after]), Interrupted)
-                self.assertEqual(read_state("shop"), {"doing": "waiting for the cluster"})
+                self.assertEqual(list(read_state("shop")), ["doing"])
+                self.assertIn("waiting for the cluster: a server stopped", read_state("shop")["doing"])
 
     def test_a_lost_connection_is_no_fault_only_while_a_node_is_down(self) -> None:
         one, lost = {"pg-1": "10:00"}, "TLS error [1:167772454] unexpected eof while reading"

@@ -26,7 +26,7 @@ class Window(unittest.TestCase):
         primary = recovery_window.PrimaryState(history.timeline, first_retained) if first_retained else None
         with mock.patch.multiple(
             recovery_window,
-            info=lambda _: {"backup": [backup]},
+            info=lambda _: {"backup": [backup], "monthly": []},
             wal_files=lambda _: {wal.file_name(1, each): each for each in files},
             read_history=lambda *_: history,
         ):
@@ -50,7 +50,7 @@ class Window(unittest.TestCase):
         for now, location, expected in ((199, "here", scan), (201, "here", {}), (199, "there", {})):
             with (
                 mock.patch.object(last_scan, "read_state", return_value=scan),
-                mock.patch.object(last_scan, "repository_location", return_value=location),
+                mock.patch.object(last_scan, "location", return_value=location),
                 mock.patch.object(last_scan.time, "monotonic", return_value=now),
             ):
                 self.assertEqual(last_scan.read_scan("shop"), expected)
@@ -86,6 +86,10 @@ class Source(unittest.TestCase):
         late = take_backup.Failure("timeout before standby replayed to 0/4E000028")
         self.assertEqual(self.run_backup(late), ["backup --type=diff --backup-standby=n"])
 
+    def test_the_remains_of_a_later_full_backup_lead_to_a_full_one(self) -> None:
+        refused = take_backup.Failure("new backup label 'A_C' is not later than latest backup label 'B'")
+        self.assertEqual(self.run_backup(refused), ["backup --type=full"])
+
     def test_a_damaged_backup_goes_only_for_a_sound_one(self) -> None:
         again = "backup --type=full --backup-standby=n"
         named = "annotate --set=second --annotation=avoided=pg-2:/data/base/5/6"
@@ -101,6 +105,7 @@ class DiskSpace(unittest.TestCase):
         with (
             mock.patch.object(take_backup, "pgbackrest", pgbackrest),
             mock.patch.object(take_backup, "REPOSITORY", "/"),
+            mock.patch.object(take_backup, "expire_monthly"),
             mock.patch.object(take_backup.shutil, "disk_usage", usage),
             mock.patch.object(take_backup, "raw_info", return_value={"backup": [{}]}),
         ):
@@ -124,11 +129,14 @@ class Remembered(unittest.TestCase):
             backup_status,
             read_schedule=lambda: {"stanzas": ["shop"]},
             read_state=notes.get,
+            local_record=lambda _: {},
             read_scan=lambda _: notes["shop.look"],
-            info=lambda _: {"archive": [{"min": wal.file_name(1, 1), "max": wal.file_name(1, files)}]},
+            info=lambda _: {"monthly": [], "archive": [{"min": wal.file_name(1, 1), "max": wal.file_name(1, files)}]},
             newest_label=lambda _: "first",
-            scan_repository=lambda *_: {"missing": now},
-            **dict.fromkeys(("require_reachable", "newest_wal", "archived_at", "read_conflict"), lambda *_: None),
+            scan_location=lambda *_: {"missing": now},
+            **dict.fromkeys(
+                ("require_reachable", "newest_wal", "archived_at", "read_conflict", "read_record"), lambda *_: None
+            ),
         ):
             return backup_status.describe_all()["shop"]["missing"]
 

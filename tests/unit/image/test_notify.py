@@ -185,6 +185,14 @@ class Notifications(unittest.TestCase):
         etcd.sent = etcd.sent._replace(at=etcd.sent.at - 3600)
         self.assertEqual(host(old, new), ["degraded: packages are old; b is silent"])
 
+    def test_a_loss_is_sent_at_once_while_the_cluster_is_degraded(self) -> None:
+        host = Host(Etcd())
+        old, loss = fault("degraded", "b is silent"), fault("degraded", "backups are lost")._replace(min_duration=0)
+        host()
+        host(old)
+        self.assertEqual(host(old, loss), ["degraded: b is silent; backups are lost"])
+        self.assertEqual(host(old, loss), [])
+
     def test_a_new_url_gets_the_current_state(self) -> None:
         host = Host(Etcd())
         host()

@@ -12,9 +12,17 @@ const file = "config: { postgres-cluster:mode: async, postgres-cluster:nodes: [{
 const plan = planCluster(validateSpec(parseStackFile("shop", file)));
 
 /** The backup findings for a cluster whose servers are not responding. */
-function examine(found: Partial<ScopeBackups>) {
-  const backups = [{ scope: "shop", failures: 0, backups: [], damage: [], ...found }];
-  return examineBackups({ plan, backups, at: 0, containers: {}, servers: {}, patroni: {} } as unknown as Evidence);
+function examine(found: Partial<ScopeBackups>, more: object = {}) {
+  const backups = [{ scope: "shop", failures: 0, backups: [], periods: [], damage: [], ...found }];
+  return examineBackups({
+    plan,
+    backups,
+    at: 0,
+    containers: {},
+    servers: {},
+    patroni: {},
+    ...more,
+  } as unknown as Evidence);
 }
 
 test.for([
@@ -92,13 +100,53 @@ test.each(["backup", "backup-other"])(
   },
 );
 
-test("a gap in the WAL archive, as when backups were off, is no fault while the next backup is under way", () => {
+test("a gap in the WAL archive is a failure until the next backup has finished, except for `up`", () => {
   const backup = { label: "", kind: "full", startedAt: 0, endedAt: 0, bytes: 0, storedBytes: 0 } as const;
-  const gap = { backups: [backup], damage: ["3 WAL files are missing"] };
-  const [recovering] = examine({ ...gap, doing: "backup: 10 % of 31.3 MB" });
-  expect(recovering).toMatchObject({ ok: true, detail: expect.stringMatching(/3 WAL files are missing.*under way/) });
-  for (const more of [{}, { doing: "waits for the cluster" }, { doing: "full backup", fault: "it has failed" }])
+  const gap = { backups: [backup], damage: ["3 WAL files are missing"], periods: [{ from: 0, to: 60_000 }] };
+  const running = { ...gap, doing: "backup: 10 % of 31.3 MB" };
+  expect(examine(running, { isForUp: true })).toMatchObject([
+    { ok: true, detail: expect.stringMatching(/missing.*under way/) },
+  ]);
+  expect(examine(running)).toMatchObject([
+    {
+      ok: false,
+      detail: expect.stringContaining("since 1970-01-01 00:01"),
+      remedy: expect.stringContaining("wait for the backup"),
+    },
+  ]);
+  for (const more of [{}, { doing: "waiting for the cluster" }, { doing: "full backup", fault: "it has failed" }])
     expect(examine({ ...gap, ...more })).toMatchObject([{ ok: false }]);
+});
+
+test.for([
+  ["full backup", true, "the first backup is under way"],
+  ["backup: 10 % of 31.3 MB", true, "the first backup is under way"],
+  [
+    "waiting for the cluster: unable to acquire lock",
+    false,
+    "none is running: waiting for the cluster: unable to acquire lock",
+  ],
+  ["checking the repository", false, "none is running"],
+] as const)("without a backup, only a running one is under way: %s", ([doing, ok, words]) => {
+  const longAgo = { at: 600_000, containers: { backup: { state: "running", since: new Date(0).toISOString() } } };
+  expect(examine({ doing }, longAgo)).toMatchObject([{ ok, detail: expect.stringContaining(words) }]);
+});
+
+test.for([{}, { doing: "full backup" }, { fault: "refused", failures: 1 }, { fault: "refused", failures: 3 }])(
+  "vanished backups are a failure, and for `up` a note, whatever else happens: %j",
+  (state) => {
+    const lost = { ...state, lost: { periods: [{ from: 0, to: 60_000 }], intactAt: 60_000 } };
+    const loss = {
+      detail: expect.stringContaining("1970-01-01 00:00"),
+      remedy: expect.stringContaining("--accept-loss"),
+    };
+    expect(examine(lost)[0]).toMatchObject({ ...loss, ok: false });
+    expect(examine(lost, { isForUp: true })[0]).toMatchObject({ ...loss, ok: true });
+  },
+);
+
+test("without the record of the earlier backups, a loss is unknown", () => {
+  expect(examine({ isLossUnknown: true })[0]).toMatchObject({ result: "unknown" });
 });
 
 test("a standby backup container that runs but does not answer is not taken for a working one", () => {
