@@ -67,7 +67,7 @@ export const features: Readonly<Record<string, readonly string[]>> = {
     "src/operations/{hostLoss,machines}/**",
     "examples/hetzner/**",
   ],
-  restore: [...backups, "src/operations/restore/**", "docs/how-to/restore.md"],
+  restore: [...backups, "src/operations/restore/**", "docs/how-to/{restore,worst-day}.md"],
   security: [
     "components/credentials.ts",
     "tools/offline-pulumi/plugins/tls.ts",

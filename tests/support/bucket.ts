@@ -1,50 +1,34 @@
-import { execFileSync, spawn } from "node:child_process";
+import { hash } from "node:crypto";
 import { once } from "node:events";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { buffer } from "node:stream/consumers";
 import { setTimeout as delay } from "node:timers/promises";
-
-import type { Hosts } from "./hosts.ts";
-
-const defaultBridge = "172.17.0.1";
+import { createCertificate, defaultBridge } from "./s3Server.ts";
 
 type Objects = Map<string, { readonly body: Buffer; readonly at: Date }>;
 
-/** As much of S3 as pgBackRest needs for a small database, in memory, with a delay for each request. It checks the access key, but no signature. */
-export async function startBucket(resources: AsyncDisposableStack, { latencyMs = 0, address = defaultBridge } = {}) {
-  const request = `req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 1 -subj /CN=s3 -addext subjectAltName=IP:${address} -keyout -`;
-  const pem = execFileSync("openssl", request.split(" "), { encoding: "utf8", stdio: "pipe" });
+/**
+ * A stand-in for what the real servers of s3Server.ts cannot show: latency, a huge number of objects, and AWS's refusal of an upload
+ * without a checksum into a locked bucket. It has as much of S3 as pgBackRest needs for a small database, and checks no key.
+ */
+export async function startBucket(resources: AsyncDisposableStack, { latencyMs = 0 } = {}) {
+  const certificate = createCertificate(defaultBridge);
   const objects: Objects = new Map();
-  const state = { isFull: false };
-  const findRefusal = ({ method, headers }: IncomingMessage) =>
-    headers.authorization?.includes("Credential=any/")
-      ? state.isFull && method === "PUT" && "QuotaExceeded"
-      : "InvalidAccessKeyId";
-  const server = createServer({ key: pem, cert: pem, keepAliveTimeout: 600_000 }, (request, response) =>
+  const server = createServer({ ...certificate, keepAliveTimeout: 600_000 }, (request, response) =>
     Promise.all([buffer(request), delay(latencyMs)]).then(
-      ([body]) => {
-        const code = findRefusal(request);
-        return code
-          ? response.writeHead(403).end(`<Error><Code>${code}</Code></Error>`)
-          : respond(objects, request, body, response);
-      },
+      ([body]) =>
+        request.method === "PUT" && request.headers["content-md5"] !== hash("md5", body, "base64")
+          ? response.writeHead(400).end("<Error><Code>InvalidRequest</Code></Error>")
+          : respond(objects, request, body, response),
       (error) => response.destroy(error),
     ),
   );
-  await once(server.listen(0, address), "listening");
+  await once(server.listen(0, defaultBridge), "listening");
   resources.defer(() => server.close().closeAllConnections());
-  const endpoint = `${address}:${(server.address() as AddressInfo).port}`;
-  const ca = pem.slice(pem.indexOf("-----BEGIN CERTIFICATE"));
-  return { objects, state, server, s3: { bucket: "backups", endpoint, accessKey: "any", ca } };
-}
-
-/** A bucket in the network of simulated hosts. Returns the value of `backups.s3`. */
-export async function startBucketOutside(resources: AsyncDisposableStack, hosts: Hosts): Promise<object> {
-  const [command, ...args] = [...hosts.fromOutside, process.execPath, import.meta.filename, hosts.address(250)];
-  const child = resources.use(spawn(command!, args, { stdio: ["pipe", "pipe", "inherit"] }));
-  return JSON.parse((await once(child.stdout, "data"))[0]);
+  const endpoint = `${defaultBridge}:${(server.address() as AddressInfo).port}`;
+  return { objects, server, s3: { bucket: "backups", endpoint, accessKey: "any", ca: certificate.cert } };
 }
 
 function respond(objects: Objects, { method, url, headers }: IncomingMessage, body: Buffer, response: ServerResponse) {
@@ -77,10 +61,4 @@ function list(objects: Objects, prefix: string, hasFolders: boolean): string {
   }
   for (const folder of folders) entries.push(`<CommonPrefixes><Prefix>${folder}</Prefix></CommonPrefixes>`);
   return `<ListBucketResult><IsTruncated>false</IsTruncated>${entries.join("")}</ListBucketResult>`;
-}
-
-if (process.argv[1] === import.meta.filename) {
-  await using resources = new AsyncDisposableStack();
-  process.stdout.write(JSON.stringify((await startBucket(resources, { address: process.argv[2]! })).s3));
-  await buffer(process.stdin);
 }

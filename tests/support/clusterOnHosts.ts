@@ -1,7 +1,6 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
-import { text } from "node:stream/consumers";
 import { imageOf } from "../../src/docker/buildImage.ts";
 import { distributeImage } from "../../src/docker/distributeImage.ts";
 import { engineAt } from "../../src/docker/engine.ts";
@@ -99,7 +98,7 @@ export class ClusterOnHosts implements AsyncDisposable {
     const hosts = await Hosts.start(1);
     const cluster = await TestCluster.create({ mode: "quorum", ...config });
     await distributeImage(engineAt(hosts.docker(1)), imageOf(cluster.spec), [], () => {});
-    await text(await engineAt(hosts.docker(1)).loadImage(await engineAt().getImage("debian:trixie-slim").get()));
+    await hosts.loadBaseImage(1);
     process.env.DOCKER_HOST = hosts.docker(1);
     cluster.before = hosts.from(1);
     await cluster.start();

@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { existsSync, mkdtempSync, openSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
+import { text } from "node:stream/consumers";
 import type { Container } from "../../src/docker/container.ts";
 import { engineAt } from "../../src/docker/engine.ts";
 import { unpackNewestEngine } from "./newestEngine.ts";
@@ -125,6 +126,11 @@ export class Hosts implements Disposable {
   async readLog(host: number, container: Container): Promise<string> {
     const { Id } = (await container.inspect())!;
     return readFileSync(`${this.mountPoint(host)}/containers/${Id}/${Id}-json.log`, "utf8");
+  }
+
+  /** For a host on which commands run: they look for the base image in the current Engine. */
+  async loadBaseImage(host: number): Promise<void> {
+    await text(await engineAt(this.docker(host)).loadImage(await engineAt().getImage("debian:trixie-slim").get()));
   }
 
   /** Gives a host that has never run the disk of a host that has only images. `docker load` is far slower. */

@@ -28,6 +28,8 @@ export function exampleSnapshot(stack: string): Snapshot {
   const repository = {
     failures: 0,
     damage: [],
+    monthly: [],
+    periods: [],
     backups,
     restorableSince: backups[0]!.endedAt,
     newestWalAt: now - 60_000,

@@ -6,9 +6,9 @@ for netns in /run/netns/hosts-"$1"-*; do
 done
 # A cgroup can be removed only after its last process has exited. From then on, nothing writes to the folder.
 remove_cgroups() {
+  # With cgroup v1, the processes of a paused container do not exit until they are thawed.
+  find /sys/fs/cgroup -maxdepth 4 -path "*/$1-*" -name freezer.state -exec sh -c 'echo THAWED >"$0"' {} \;
   find /sys/fs/cgroup -maxdepth 2 -type d -name "$1-*" | while read -r group; do
-    # With cgroup v1, the processes of a paused container do not exit until they are thawed.
-    find "$group" -name freezer.state -exec sh -c 'echo THAWED >"$0"' {} \;
     find "$group" -depth -type d -exec rmdir {} + || return 1
   done
 }

@@ -1,7 +1,4 @@
-import { execFileSync, spawn } from "node:child_process";
-import { randomInt } from "node:crypto";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { connect } from "node:net";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Docker from "dockerode";
@@ -11,7 +8,7 @@ import { withConnection } from "../../../src/postgres/connections.ts";
 import { faultOf, repository } from "../../support/backups.ts";
 import { startCluster, TestCluster } from "../../support/cluster.ts";
 import { two } from "../../support/nodes.ts";
-import { until } from "../../support/until.ts";
+import { secretKey, startGarage } from "../../support/s3Server.ts";
 
 /** Repositories that are full, new, or in a bucket. */
 
@@ -50,59 +47,31 @@ test("a repository that was created after the last failover is enough for a rest
   }
 });
 
-test("a bucket, over TLS and encrypted; with another passphrase nothing is overwritten", async () => {
-  const folder = mkdtempSync(join(tmpdir(), "postgres-cluster-bucket-"));
-  const address = "172.17.0.1"; // Docker's default bridge
-  const [key, certificate] = [join(folder, "key.pem"), join(folder, "certificate.pem")];
-  const request = `req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 1 -subj /CN=s3 -addext subjectAltName=IP:${address}`;
-  execFileSync("openssl", [...request.split(" "), "-keyout", key, "-out", certificate], { stdio: "ignore" });
-  const port = 26_000 + randomInt(1000);
-  const server = spawn(
-    "npx",
-    [
-      "--yes",
-      "s3rver@3.7.1",
-      ...`-d ${folder} -a ${address} -p ${port} --key ${key} --cert ${certificate}`.split(" "),
-      "--configure-bucket",
-      "backups",
-    ],
-    { stdio: ["ignore", "ignore", "inherit"], detached: true },
-  );
-  try {
-    const listens = () =>
-      new Promise<true | undefined>((resolve) => {
-        const socket = connect(port, address);
-        socket
-          .once("error", () => resolve(undefined))
-          .once("connect", () => {
-            socket.destroy();
-            resolve(true);
-          });
-      });
-    await until(listens, { timeout: 120_000, onTimeout: () => new Error("the S3 server does not start") });
-    const ca = readFileSync(certificate, "utf8");
-    const s3 = { bucket: "backups", endpoint: `${address}:${port}`, accessKey: "S3RVER", ca };
-    await using cluster = await TestCluster.create({ mode: "async", ...two, backups: { s3 } });
-    const secret = (name: string, value: string) => cluster.pulumi("config", "set", "--secret", name, value);
-    await secret("s3SecretKey", "S3RVER");
-    await secret("backupPassphrase", "correct horse");
-    await cluster.up();
-    await cluster.sql(await cluster.primary(), "create table t as select 1 as id", "app");
-    await cluster.run("backup");
-    await cluster.run("restore", "--as", `${cluster.name}-back`);
-    const restored = new Container(`${cluster.name}-back-pg-1`);
-    expect((await withConnection(restored, (client) => client.query("select id from public.t"), "app")).rows).toEqual([
-      { id: 1 },
-    ]);
-    await secret("backupPassphrase", "battery staple");
-    await cluster.try("up", "--yes");
-    expect((await cluster.try("backup")).stderr).toMatch(/passphrase/);
-    expect(await faultOf(cluster, "backup")).toMatch(/passphrase/);
-    await secret("backupPassphrase", "correct horse");
-    await cluster.up();
-    await cluster.run("backup");
-  } finally {
-    process.kill(-server.pid!, "SIGTERM");
-    rmSync(folder, { recursive: true, force: true });
-  }
+test("Garage, which has no versioning: encrypted backups are restored, and with another passphrase nothing is overwritten", async () => {
+  await using resources = new AsyncDisposableStack();
+  const s3 = await startGarage(resources);
+  const cluster = resources.use(await TestCluster.create({ mode: "async", ...two, backups: { s3 } }));
+  await cluster.setSecret("s3SecretKey", secretKey);
+  await cluster.setSecret("backupPassphrase", "correct horse");
+  await cluster.up();
+  await cluster.sql(await cluster.primary(), "create table t as select 1 as id", "app");
+  await cluster.run("backup");
+  expect((await cluster.run("status")).stdout).toContain("the bucket is not versioned");
+  const past = await cluster.try("restore", "--in-place", "--repository-at", "1 minute ago");
+  expect([past.exitCode, past.stderr]).toEqual([1, expect.stringContaining("versioning has never been turned on")]);
+  await cluster.run("restore", "--as", `${cluster.name}-back`);
+  const restored = new Container(`${cluster.name}-back-pg-1`);
+  const { rows } = await withConnection(restored, (client) => client.query("select id from public.t"), "app");
+  expect(rows).toEqual([{ id: 1 }]);
+  await cluster.removeCopies();
+  await cluster.setSecret("backupPassphrase", "battery staple");
+  await cluster.try("up", "--yes");
+  expect((await cluster.try("backup")).stderr).toMatch(/passphrase/);
+  expect(await faultOf(cluster, "backup")).toMatch(/passphrase/);
+  const refused = await cluster.try("restore", "--in-place");
+  expect([refused.exitCode, refused.stderr]).toEqual([1, expect.stringContaining("it has another passphrase")]);
+  await cluster.setSecret("backupPassphrase", "correct horse");
+  await cluster.up();
+  await cluster.run("backup");
+  await cluster.run("status");
 });

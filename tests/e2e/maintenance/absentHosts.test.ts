@@ -80,7 +80,7 @@ test("no command promotes a node that a client host does not know, and `status` 
   await signalOtherStandby("KILL");
   expect(await awaitPrimary(cluster)).toBe("pg-3");
   const report = await status();
-  expect(report).toMatch(/client-host: h4: applications cannot connect to proxy-h4, because its files/);
+  expect(report).toMatch(/client-host: h4: applications cannot connect to proxy-h4 \(.+\), and its files/);
   await cluster.up();
   expect(await status()).toContain(": healthy");
 });

@@ -1,13 +1,15 @@
 import { existsSync, globSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { JobContainer } from "../../../src/docker/job.ts";
+import { stateVolume } from "../../../src/model/clusterPlan.ts";
 import { stackConfigPath } from "../../../src/model/clusterSpec.ts";
 import { paths } from "../../../src/model/paths.ts";
 import { startCluster, type TestCluster } from "../../support/cluster.ts";
 
 /** `adopt` with a host that has changed its records, or is stopped, and with stacks that have no passphrase. */
 let cluster: TestCluster;
-const [stateCopy, clusterRecord] = [`${paths.etcd}/.pulumi-state.json`, `${paths.etcd}/cluster.json`];
+const [stateCopy, clusterRecord] = ["/var/lib/pgbackrest/state.json", `${paths.etcd}/cluster.json`];
 
 beforeAll(async () => {
   cluster = await startCluster("async", { nodes: [{ name: "pg-1" }], backups: { enabled: false } });
@@ -20,8 +22,17 @@ const loseState = () => rmSync(inCheckout(".pulumi-state"), { recursive: true })
 /** Runs a command while a record on the host is edited. */
 async function tryWithEdited(file: string, edit: (text: string) => string, verb: string) {
   const arbiter = cluster.container("arbiter");
-  const write = (text: string) => arbiter.run(["sh", "-c", `cat > ${file}`], text);
-  const original = (await arbiter.readFile(file))!;
+  const volumes = { [dirname(stateCopy)]: stateVolume(cluster.name) };
+  const image = (await arbiter.inspect())!.Image;
+  await using job = await JobContainer.start({
+    stack: cluster.name,
+    purpose: "test",
+    image,
+    beside: arbiter.name,
+    volumes,
+  });
+  const write = (text: string) => job.container.run(["sh", "-c", `cat > ${file}`], text);
+  const original = (await job.container.readFile(file))!;
   await write(edit(original));
   const result = await cluster.try(verb);
   await write(original);

@@ -4,10 +4,10 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { etcdctl } from "../../../src/cluster/etcdMembers.ts";
 import { readBackups } from "../../../src/features/backups/readBackups.ts";
 import { awaitArchived, eventually } from "../../support/backups.ts";
-import { startBucketOutside } from "../../support/bucket.ts";
 import type { TestCluster } from "../../support/cluster.ts";
 import { ClusterOnHosts } from "../../support/clusterOnHosts.ts";
 import { awaitPrimary } from "../../support/nodes.ts";
+import { secretKey, startMinio } from "../../support/s3Server.ts";
 import { startWebhookOutside } from "../../support/webhook.ts";
 
 /** Three hosts with backups in a bucket lose the laptop, then one host, then two. The tests build on each other. */
@@ -25,9 +25,9 @@ beforeAll(async () => {
       cluster.configure({
         dnsName,
         notify: { url: webhook.url },
-        backups: { s3: await startBucketOutside(resources, hosts) },
+        backups: { s3: await (await startMinio(resources, hosts)).createBucket("backups") },
       });
-      await cluster.setSecret("s3SecretKey", "any");
+      await cluster.setSecret("s3SecretKey", secretKey);
     }),
   );
   cluster = site.cluster;

@@ -1,8 +1,12 @@
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import Docker from "dockerode";
 import { expect, test } from "vitest";
-import { startCluster } from "../../support/cluster.ts";
+import { Container } from "../../../src/docker/container.ts";
+import { labels } from "../../../src/model/labels.ts";
+import { checkOut } from "../../support/checkOut.ts";
+import { freePorts, startCluster, TestCluster } from "../../support/cluster.ts";
+import { secretKey, startMinio } from "../../support/s3Server.ts";
 
 test("passwords and keys are nowhere but in files that only postgres may read, and encrypted in Pulumi's state", async () => {
   await using cluster = await startCluster("quorum", { nodes: [{ name: "pg-1" }, { name: "pg-2" }] });
@@ -42,4 +46,47 @@ test("passwords and keys are nowhere but in files that only postgres may read, a
 });
 
 const readableByOthers =
-  "find /etc/postgres-cluster /var/lib/postgresql /run /tmp -type f -perm /o=r -size -1M -exec cat {} + 2>/dev/null; true";
+  "find /etc/postgres-cluster /var/lib/postgresql /var/lib/etcd /run /tmp -type f -perm /o=r -size -1M -exec cat {} + 2>/dev/null; true";
+
+test("one `up` leaves the bucket's key and the passphrase in no mount of any container but the backup containers", async () => {
+  await using resources = new AsyncDisposableStack();
+  const minio = await startMinio(resources);
+  const [s3, second] = [await minio.createBucket("first"), await minio.createBucket("second")];
+  const pooling = { port: await freePorts() };
+  const config = { mode: "async", nodes: [{ name: "pg-1" }], pooling, backups: { s3, second: { s3: second } } };
+  const cluster = resources.use(await TestCluster.create(config));
+  checkOut(cluster, "e1260a4d");
+  const passphrase = "correct horse battery staple";
+  for (const key of ["s3SecretKey", "secondS3SecretKey"]) await cluster.setSecret(key, secretKey);
+  await cluster.setSecret("backupPassphrase", passphrase);
+  await cluster.up();
+  await cluster.run("backup");
+  const findHolders = async (secret: string) => {
+    const docker = new Docker();
+    const running = await docker.listContainers({ filters: { label: [`${labels.stack}=${cluster.name}`] } });
+    const search = running.map(async ({ Id, Labels }) => {
+      const { Mounts, HostConfig } = await docker.getContainer(Id).inspect();
+      const folders = [...Mounts.map(({ Destination }) => Destination), ...Object.keys(HostConfig.Tmpfs ?? {})];
+      const { stdout } = await new Container(Id).exec(["grep", "-rlsF", "-D", "skip", "-f", "-", ...folders], secret);
+      return stdout === "" ? [] : Labels[labels.node]!;
+    });
+    return (await Promise.all(search)).flat().toSorted();
+  };
+  expect(await findHolders(passphrase)).toEqual(expect.arrayContaining(["arbiter", "pg-1", "pool", "proxy"]));
+
+  checkOut(cluster);
+  await cluster.up();
+  for (const secret of [passphrase, secretKey]) expect(await findHolders(secret)).toEqual(["backup", "backup-second"]);
+  const caKey = /"privateKeyPem": \{[^}]*PRIVATE KEY-----\\+n([\w+/]{40})/g;
+  const keys = [...(await cluster.pulumi("stack", "export", "--show-secrets")).matchAll(caKey)].map(([, key]) => key!);
+  const holders = await Promise.all([...new Set(keys)].map(findHolders));
+  expect(holders.map(({ length }) => length > 0).toSorted(), "only the cluster's key, not the CA's").toEqual([
+    false,
+    true,
+  ]);
+  expect((await cluster.run("backups")).stdout).not.toContain("Gap");
+  await cluster.run("backup");
+  rmSync(join(cluster.directory, ".pulumi-state"), { recursive: true });
+  await cluster.run("adopt");
+  await cluster.run("verify");
+});

@@ -7,10 +7,10 @@ import { surveyMachines } from "../../../../src/operations/machines/survey.ts";
 import { planCluster } from "../../../../src/plan/planCluster.ts";
 import { validateSpec } from "../../../../src/plan/stackFile/validate.ts";
 import { projectDir } from "../../../../src/util/project.ts";
-import { startBucketOutside } from "../../../support/bucket.ts";
 import { environmentOfCopy } from "../../../support/environment.ts";
 import { Folder } from "../../../support/folder.ts";
 import { pack } from "../../../support/pack.ts";
+import { secretKey, startMinio } from "../../../support/s3Server.ts";
 import { startCloud } from "./cloud.ts";
 
 /**
@@ -138,10 +138,11 @@ test("a machine that is down is not replaced if it has the only backups", async 
 });
 
 test("the primary's machine is replaced, and the backups move to a bucket from outputs", async () => {
-  const s3 = Object.entries(await startBucketOutside(resources, cloud.hosts)).map(
+  const minio = await startMinio(resources, cloud.hosts);
+  const s3 = Object.entries(await minio.createBucket("backups")).map(
     ([key, value]) => `${key}: pulumi.${key === "endpoint" ? "secret" : "output"}(${JSON.stringify(value)})`,
   );
-  edit("  hosts,", `  hosts, backups: { s3: { ${s3} } }, s3SecretKey: "any",`);
+  edit("  hosts,", `  hosts, backups: { s3: { ${s3} } }, s3SecretKey: "${secretKey}",`);
   await setImage("a", "next");
   const preview = await run("pulumi preview");
   expect(preview).toContain("Host a gets a new machine");
