@@ -51,6 +51,9 @@ pg_ctl start -D $1 -l $1.log -o "--listen_addresses= --archive_mode=off --hot_st
 until pg_isready -q; do pg_ctl status -D $1 > /dev/null; sleep 0.2; done
 pg_ctl stop -D $1`;
 
+/** Takes the stanza and the data directory. */
+export const manualRestore = ["bash", "-ec", manualScript];
+
 export const recoveryBenchmark: Benchmark = {
   title: "recovery through 500 WAL files from a bucket with 50 ms of latency",
   unit: "s",
@@ -63,7 +66,7 @@ export const recoveryBenchmark: Benchmark = {
     const commands = {
       ours: ["backup", "restore"],
       [lastRelease]: ["python3", await installLastRelease(cluster), "restore"],
-      "pgBackRest by hand": ["bash", "-ec", manualScript],
+      "pgBackRest by hand": manualRestore,
     };
     const data = `${paths.backups}/bench`;
     return Object.entries(commands).map(([name, command]) => async () => {

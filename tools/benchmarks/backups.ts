@@ -11,9 +11,8 @@ import { measureSeconds, type Run } from "./run.ts";
 
 const twoNodes = { nodes: [{ name: "pg-1" }, { name: "pg-2" }] };
 
-/** Starts two nodes with 2 GB of data that compresses about as well as an application's rows. */
-async function startFilledCluster(resources: AsyncDisposableStack): Promise<TestCluster> {
-  const cluster = resources.use(await startCluster("async", twoNodes));
+/** Adds 2 GB of data that compresses about as well as an application's rows. */
+export async function fill(cluster: TestCluster): Promise<void> {
   const rows = "select g, md5(g::text) || md5((g / 7)::text) as text, now() - g * interval '1 s' as at";
   await cluster.sql(
     await cluster.primary(),
@@ -22,6 +21,11 @@ async function startFilledCluster(resources: AsyncDisposableStack): Promise<Test
   );
   // Otherwise autovacuum would run during the benchmark, and write as much WAL again.
   await cluster.sql(await cluster.primary(), "vacuum (freeze, analyze) filler", "app");
+}
+
+async function startFilledCluster(resources: AsyncDisposableStack): Promise<TestCluster> {
+  const cluster = resources.use(await startCluster("async", twoNodes));
+  await fill(cluster);
   await cluster.run("backup"); // so that the initial backup has finished
   return cluster;
 }

@@ -14,6 +14,7 @@ import { largeArchiveBenchmark, recoveryBenchmark } from "./archive.ts";
 import { backupContestants, backupLatencyContestants, restoreContestants, standbyContestants } from "./backups.ts";
 import { BarePulumi } from "./barePulumi.ts";
 import { blockedReplayContestants } from "./blockedReplay.ts";
+import { archiveRateBenchmark, disasterBenchmark, oldVersionsBenchmark } from "./bucket.ts";
 import { HandMadeCluster, type ReferenceCluster } from "./byHand.ts";
 import { copiesBenchmark, largeCopyBenchmark } from "./copies.ts";
 import { hostContestants } from "./hosts.ts";
@@ -122,6 +123,9 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   "large-copy": largeCopyBenchmark,
   recovery: recoveryBenchmark,
   "large-archive": largeArchiveBenchmark,
+  disaster: disasterBenchmark,
+  "old-versions": oldVersionsBenchmark,
+  "archive-rate": archiveRateBenchmark,
   status: statusBenchmark,
   release: releaseBenchmark,
   "release-host": releaseHostBenchmark,
