@@ -6,6 +6,7 @@ import { createCopy } from "../features/copies/createCopy.ts";
 import { copyCommand, type PlanWithCopies } from "../features/copies/feature.ts";
 import { rulesPath } from "../features/copies/rules.ts";
 import { openStore } from "../features/copies/store.ts";
+import { versionOf } from "../model/postgres/versions.ts";
 import { loadPlan } from "../reconcile/loadPlan.ts";
 import { prepare } from "../toolchain/prepare.ts";
 import { writeStdout } from "../util/output.ts";
@@ -63,10 +64,14 @@ async function run(options: CopyOptions, signal: AbortSignal): Promise<Result> {
   if (!declared.copies) throw new UserError(`${stack} has no copies. Declare \`copies: { rules: copies.yaml }\`.`);
   const plan = { ...declared, copies: declared.copies };
   if (options.rules) {
-    const added = await (await import("../operations/copy/draftRules.ts")).draftRules(plan);
+    const { added, undrafted } = await (await import("../operations/copy/draftRules.ts")).draftRules(plan);
     const file = rulesPath(plan.copies);
-    const text = `Added ${pluralize(added, "rule")} to ${file}. Review them, and then: ${copyCommand(plan)} --refresh`;
-    return [added > 0 ? text : "No column lacks a rule.", { file, added }];
+    const lines = [
+      added > 0 &&
+        `Added ${pluralize(added, "rule")} to ${file}. Review them, and then: ${copyCommand(plan)} --refresh`,
+      undrafted.length > 0 && `No mask fits these keys. Give each keep or { sql: "…" }: ${undrafted.join(", ")}`,
+    ];
+    return [lines.filter(Boolean).join("\n") || "No column lacks a rule.", { file, added, undrafted }];
   }
   if (options.refresh) {
     const { time } = await (await import("../operations/copy/refresh.ts")).refreshBase(plan);
@@ -75,7 +80,8 @@ async function run(options: CopyOptions, signal: AbortSignal): Promise<Result> {
   if (options.dump) {
     const file = resolve(callerDir("copy"), options.dump);
     await (await import("../operations/copy/dump.ts")).dumpBase(plan, file, signal);
-    return [`Wrote ${file}. To load it: pg_restore --no-owner --no-acl -d DATABASE ${options.dump}`, { file }];
+    const load = `pg_restore --no-owner --no-acl -d DATABASE ${options.dump}`;
+    return [`Wrote ${file}. To load it, with pg_restore ${versionOf(plan)} or newer: ${load}`, { file }];
   }
   if (name === undefined) return list(plan);
   if (options.try) return tryCommand(plan, name, options, signal);
@@ -112,11 +118,15 @@ async function tryCommand(
   signal: AbortSignal,
 ): Promise<Result> {
   const { tryMigration } = await import("../operations/copy/tryMigration.ts");
-  const { hasPassed, renderTrial, renderTrialMarkdown } = await import("../operations/copy/report.ts");
+  const { hasPassed, isProven, renderTrial, renderTrialMarkdown } = await import("../operations/copy/report.ts");
   const { try: command = "", maxLock = 1, timeout = 3600, image, markdown } = options;
   const archive = options.archive && resolve(callerDir("copy"), options.archive);
   if (archive && !statSync(archive, { throwIfNoEntry: false })?.isFile()) throw new UserError(`${archive} is no file.`);
   const trial = await tryMigration(plan, { name, command, maxLock, timeout, image, archive, signal });
   const passed = hasPassed(trial);
-  return [(markdown ? renderTrialMarkdown : renderTrial)(trial), { passed, ...trial }, passed ? 0 : 1];
+  return [
+    (markdown ? renderTrialMarkdown : renderTrial)(trial),
+    { passed, proven: isProven(trial), ...trial },
+    passed ? 0 : 1,
+  ];
 }

@@ -30,3 +30,7 @@ export const formatCount = (number: number) => Math.round(number).toLocaleString
 /** `1 table`, `2,000 rows`. */
 export const pluralize = (number: number, noun: string): string =>
   `${formatCount(number)} ${noun}${number === 1 ? "" : "s"}`;
+
+/** Lists up to 20 names. */
+export const firstNames = (names: readonly string[]): string =>
+  `${names.slice(0, 20).join(", ")}${names.length > 20 ? ", …" : ""}`;

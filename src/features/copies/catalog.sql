@@ -8,7 +8,11 @@ select case when nspname = 'public' then relname::text else nspname || '.' || re
       'name', attname, 'sql', quote_ident(attname), 'type', format_type(atttypid, -1), 'baseType', base.typname,
       'category', t.typcategory, 'isNotNull', attnotnull or t.typnotnull,
       'maxLength', case when base.typname in ('varchar', 'bpchar') then nullif(greatest(atttypmod, t.typtypmod), -1) - 4 end,
-      'isGenerated', attgenerated <> '', 'default', pg_get_expr(adbin, adrelid))
+      'isGenerated', attgenerated <> '', 'isIdentity', attidentity <> '', 'default', pg_get_expr(adbin, adrelid),
+      'typeName', format_type(base.oid, null),
+      'checks', array(
+        select pg_get_constraintdef(oid) from pg_constraint
+         where contype = 'c' and (contypid = t.oid or conrelid = c.oid and conkey = array[attnum])))
       from pg_attribute
       join pg_type t on t.oid = atttypid
       join pg_type base on base.oid = coalesce(nullif(t.typbasetype, 0), t.oid)
@@ -27,6 +31,10 @@ select case when nspname = 'public' then relname::text else nspname || '.' || re
     select attname::text from pg_attribute join pg_index on indrelid = attrelid
      where attrelid = c.oid and indisunique and (attnum = any (indkey) or exists (
        select from pg_depend where (classid, objid, refobjid, refobjsubid) = ('pg_class'::regclass, indexrelid, c.oid, attnum)))) as "uniqueColumns",
+  array(
+    select conname::text from pg_constraint
+     where conrelid = c.oid or contypid in (select atttypid from pg_attribute where attrelid = c.oid and attnum > 0 and not attisdropped)
+  ) as constraints,
   to_json(array(
     select json_build_object(
       'name', conname, 'parent', confrelid::regclass::text,

@@ -18,6 +18,8 @@ export interface Table {
   readonly partitionKey: readonly string[];
   /** The columns that a unique index reads. */
   readonly uniqueColumns: readonly string[];
+  /** The names of its constraints, and of those of its columns' domains. */
+  readonly constraints: readonly string[];
   /** `parent`: the `sql` of the referenced table. */
   readonly foreignKeys: readonly Readonly<{ name: string; parent: string; columns: [own: string, parent: string][] }>[];
 }
@@ -29,11 +31,16 @@ export interface Column {
   readonly type: string;
   /** The name of the type, or of a domain's base type. */
   readonly baseType: string;
+  /** That type as people write it, such as `text[]` for `_text`. */
+  readonly typeName: string;
   /** `pg_type.typcategory`, which is S for text. */
   readonly category: string;
   readonly isNotNull: boolean;
   readonly maxLength: number | null;
   readonly isGenerated: boolean;
+  readonly isIdentity: boolean;
+  /** The definitions of the check constraints that read only this column, including those of its domain. */
+  readonly checks: readonly string[];
   /** The expression of the default, or of a generated column. */
   readonly default: string | null;
 }

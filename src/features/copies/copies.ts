@@ -4,15 +4,16 @@ import type Docker from "dockerode";
 import { deleteDataVolume } from "../../cluster/nodes/dataFolder.ts";
 import { formatUri } from "../../cluster/proxy/connectionString.ts";
 import { engineOf } from "../../docker/clusterContainers.ts";
-import { Container, hasStatusCode, ignoreNotFound } from "../../docker/container.ts";
+import { Container, hasStatusCode, ignoreNotFound, ignoreNotRunning } from "../../docker/container.ts";
 import { removeContainer } from "../../docker/job.ts";
 import { labels } from "../../model/labels.ts";
 import { paths } from "../../model/paths.ts";
 import { privateDir, projectDir } from "../../util/project.ts";
 import { replaceFile } from "../../util/replaceFile.ts";
 import { UserError } from "../../util/userError.ts";
+import { describeTightening } from "./appliedRules.ts";
 import type { PlanWithCopies } from "./feature.ts";
-import { removeLeftovers, storeVolume } from "./store.ts";
+import { type Base, type BaseSummary, removeLeftovers, storeVolume } from "./store.ts";
 
 /** A running copy, as the label of its proxy describes it. Times are in milliseconds since the epoch. */
 export interface Copy {
@@ -49,6 +50,19 @@ export async function listCopies(plan: PlanWithCopies): Promise<Copy[]> {
     const hasServer = running.some(({ Names }) => Names.includes(`/${serverOf(plan, Labels[labels.copy]!).name}`));
     return port && hasServer ? { ...JSON.parse(Labels[labels.copyDetails]!), port } : [];
   });
+}
+
+/** Names the copies whose rules masked less than the rules file does. A copy with unknown rules counts once the base has known ones. */
+export async function findOutdatedCopies(plan: PlanWithCopies, copies: readonly Copy[], base: BaseSummary) {
+  const outdated = [];
+  for (const { name } of copies) {
+    const file = await serverOf(plan, name)
+      .exec(["cat", `${paths.dataVolume}/base.json`])
+      .catch(ignoreNotRunning);
+    const { rules }: Partial<Base> = file?.exitCode === 0 ? JSON.parse(file.stdout) : {};
+    if (file && (rules ? describeTightening(plan, rules) : base.rules)) outdated.push(name);
+  }
+  return outdated;
 }
 
 /** Saves the copy's certificate on this machine. Undefined if there is no such copy. */

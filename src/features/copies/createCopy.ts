@@ -6,8 +6,10 @@ import { allowedNetworks, isLoopback } from "../../model/guarantees.ts";
 import { labels } from "../../model/labels.ts";
 import { paths } from "../../model/paths.ts";
 import { versionOf } from "../../model/postgres/versions.ts";
+import { say } from "../../util/progress.ts";
 import { dayMs } from "../../util/units.ts";
 import { UserError } from "../../util/userError.ts";
+import { describeTightening, unknownRulesText } from "./appliedRules.ts";
 import { listCopies, type OpenCopy, openCopy, removeContainers, serverOf } from "./copies.ts";
 import { copyCommand, type PlanWithCopies } from "./feature.ts";
 import { serverOptions } from "./serverOptions.ts";
@@ -54,6 +56,10 @@ async function refuseNewCopy(plan: PlanWithCopies, name: string, base: Base | nu
     const missing = `no masked base of ${database} with PostgreSQL ${versionOf(plan)}`;
     throw new UserError(`${plan.stack} has ${missing} yet. To build it: ${copyCommand(plan)} --refresh`);
   }
+  const tightening = base.rules && describeTightening(plan, base.rules);
+  if (tightening)
+    throw new UserError(`The base must not be used: ${tightening}. First: ${copyCommand(plan)} --refresh`);
+  if (!base.rules) say(unknownRulesText(plan));
   const others = (await listCopies(plan)).map((each) => each.name).filter((each) => each !== name);
   const remedy = `To delete the oldest: ${copyCommand(plan)} ${others[0]} --delete`;
   if (others.length >= max) throw new UserError(`\`copies.max\` allows no more than ${others.join(", ")}. ${remedy}`);

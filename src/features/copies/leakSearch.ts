@@ -1,9 +1,11 @@
 import type { Client } from "pg";
 import { bytesOf, type Column, rowsOf, type Table } from "./catalog.ts";
 import type { MaskedTable } from "./maskedTables.ts";
+import { isMask } from "./masks.ts";
+import { ruleOf, skipsSearch } from "./rules.ts";
 
-/** What to search for: the lower-case forms of sampled originals, each with the `table.column` that it comes from. */
-export type Samples = ReadonlyMap<string, string>;
+/** What to search for: the lower-case forms of sampled originals, each with every `table.column` that has it. */
+export type Samples = ReadonlyMap<string, ReadonlySet<string>>;
 
 /** The memory that grep needs grows with the number and the length of its patterns. */
 const limits = { perColumn: 1000, total: 50_000, length: 60, bytesRead: 64e6 };
@@ -12,21 +14,23 @@ const limits = { perColumn: 1000, total: 50_000, length: 60, bytesRead: 64e6 };
 export async function sampleOriginals(client: Client, tables: readonly MaskedTable[]): Promise<Samples> {
   const sources = tables.flatMap(({ table, rule: tableRule, columns }) =>
     columns.flatMap(({ column, rule }) => {
-      const isSkipped = typeof tableRule !== "object" || tableRule.skipSearch.includes(column.name);
+      const isSkipped = skipsSearch(tableRule, column.name);
       const identifies = "SNIU".includes(column.category) && !["tsvector", "bytea"].includes(column.baseType);
-      return rule !== undefined && rule !== "keep" && identifies && !isSkipped ? { table, column } : [];
+      return rule !== undefined && rule !== "keep" && identifies && !isSkipped ? { table, column, rule } : [];
     }),
   );
   const count = Math.min(limits.perColumn, Math.ceil(limits.total / sources.length));
-  const samples = new Map<string, string>();
-  for (const { table, column } of sources) {
+  const samples = new Map<string, Set<string>>();
+  for (const { table, column, rule } of sources) {
     const percent = Math.min(100, (100 * limits.bytesRead) / bytesOf(table));
     const value = column.baseType === "inet" ? `host(${column.sql})` : `${column.sql}::text`;
     const { rows } = await client.query(`select left(${value}, ${limits.length + 1}) as value
       from (select ${column.sql} from ${rowsOf(table)} tablesample system (${percent})
         where octet_length(${column.sql}::text) > 4 order by random() limit ${count}) sample`);
-    for (const pattern of rows.flatMap(({ value }) => patternsOf(value)))
-      samples.set(pattern, `${table.name}.${column.name}`);
+    // A rule's constant, such as the column's default, is no secret, although some rows have it.
+    const constants = typeof rule === "object" ? foldAscii(Object.values(rule).join()) : "";
+    for (const pattern of rows.flatMap(({ value }) => patternsOf(value)).filter((each) => !hasWord(constants, each)))
+      samples.set(pattern, (samples.get(pattern) ?? new Set()).add(`${table.name}.${column.name}`));
   }
   return samples;
 }
@@ -48,13 +52,16 @@ export function patternsOf(original: string): string[] {
 const grep = (options: string) => `{ LC_ALL=C grep -aiw${options}Ff /tmp/samples || [ $? = 1 ]; }`;
 
 /** An escaped line break would hide the start of a word. At most 20 rows of each table are printed; its number is their first field. */
-const rowSearch = `psql -XAtq -v ON_ERROR_STOP=1 | LC_ALL=C sed -E 's/\\\\+[nrt]/ /g' | ${grep("")} | awk 'seen[$1]++ < 20'`;
+const rowSearch = `psql -XAtq -v ON_ERROR_STOP=1 -v VERBOSITY=sqlstate | LC_ALL=C sed -E 's/\\\\+[nrt]/ /g' | ${grep("")} | awk 'seen[$1]++ < 20'`;
 
 /** A single word, such as the name Grant, may be a keyword or an identifier. */
 const schemaSearch = `pg_dump --schema-only | sed '/^-- Dumped/d' | ${grep("o")} | sort -u | sed -n '/[@0-9]/p'`;
 
-/** Numbers, times and flags cannot hold a text, and would match sampled numbers by chance. */
-const searchedColumns = ({ columns }: Table) => columns.filter(({ category }) => !"BDNT".includes(category));
+/** Numbers, times and flags cannot hold a text. They would match samples only by chance, as would the results of the masks. */
+function searchedColumns({ name, columns }: Table, tables: readonly MaskedTable[]): Column[] {
+  const rule = tables.find(({ table }) => table.name === name)?.rule;
+  return columns.filter((each) => !"BDNT".includes(each.category) && !isMask(ruleOf(rule, each.name)));
+}
 
 const asText = ({ sql, baseType }: Column) => (baseType === "bytea" ? `encode(${sql}, 'escape')` : sql);
 
@@ -62,11 +69,17 @@ const asText = ({ sql, baseType }: Column) => (baseType === "bytea" ? `encode(${
 export type RunScript = (script: string, input?: string) => Promise<string>;
 
 /** Searches all rows of the base, and its schema. Returns a line for each pair of columns with a hit, never the value. */
-export async function searchForLeaks(run: RunScript, catalog: readonly Table[], samples: Samples, jobs: number) {
+export async function searchForLeaks(
+  run: RunScript,
+  catalog: readonly Table[],
+  { samples, tables }: Readonly<{ samples: Samples; tables: readonly MaskedTable[] }>,
+  jobs: number,
+) {
   if (samples.size === 0) return [];
+  const searched = catalog.map((table) => searchedColumns(table, tables));
   await run("cat > /tmp/samples", [...samples.keys()].join("\n"));
   const queries = catalog.flatMap((table, number) => {
-    const values = searchedColumns(table).map(asText);
+    const values = searched[number]!.map(asText);
     const query = (part: string) => `copy (select ${number}, ${values} from only ${part}) to stdout;`;
     return values.length > 0 ? table.parts.map(({ sql }) => query(sql)) : [];
   });
@@ -74,12 +87,14 @@ export async function searchForLeaks(run: RunScript, catalog: readonly Table[], 
   const output = await Promise.all(shares.map((share) => run(rowSearch, share.join("\n"))));
   const leaks = new Set<string>();
   const record = (place: string, text: string) => {
-    for (const [pattern, source] of samples) if (hasWord(text, pattern)) leaks.add(`${place} has a value of ${source}`);
+    for (const [pattern, sources] of samples)
+      if (hasWord(text, pattern)) for (const source of sources) leaks.add(`${place} has a value of ${source}`);
   };
   for (const row of foldAscii(output.join("")).split("\n").filter(Boolean)) {
     const [number, ...fields] = row.split("\t");
     const table = catalog[Number(number)]!;
-    for (const [index, { name }] of searchedColumns(table).entries()) record(`${table.name}.${name}`, fields[index]!);
+    for (const [index, { name }] of searched[Number(number)]!.entries())
+      record(`${table.name}.${name}`, fields[index]!);
   }
   record("the schema", foldAscii(await run(schemaSearch)));
   return [...leaks].sort();

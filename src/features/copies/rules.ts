@@ -3,11 +3,13 @@ import { join } from "node:path";
 import { type Document, parseDocument } from "yaml";
 import { isMapping, suggest } from "../../model/keys/faults.ts";
 import { ifFileExists, projectDir } from "../../util/project.ts";
+import { pluralize } from "../../util/units.ts";
 import { UserError } from "../../util/userError.ts";
 import { type CopiesSpec, copyCommand, type PlanWithCopies } from "./feature.ts";
 import { type MaskName, masks } from "./masks.ts";
 
-export type ColumnRule = "keep" | "null" | MaskName | { readonly sql: string };
+/** `sql` reads the original row, and `fromMasked` the masked one. */
+export type ColumnRule = "keep" | "null" | MaskName | { readonly sql: string } | { readonly fromMasked: string };
 
 interface ColumnRules {
   readonly columns: ReadonlyMap<string, ColumnRule>;
@@ -17,7 +19,7 @@ interface ColumnRules {
 
 export type TableRule = "keep" | "empty" | ColumnRules;
 
-/** The rules file. It is read as far as possible, so that its mistakes are reported together with those against the schema. */
+/** The rules file. It is read as far as possible, so that all its mistakes are reported at once. */
 export interface Rules {
   readonly tables: ReadonlyMap<string, TableRule>;
   readonly mistakes: readonly string[];
@@ -47,7 +49,9 @@ export function parseRulesDocument(text: string, path: string): Document {
 export function parseRules(text: string, path: string): Rules {
   const mistakes: string[] = [];
   const tables = new Map<string, TableRule>();
-  for (const [table, rule] of Object.entries(parseRulesDocument(text, path).toJS() ?? {})) {
+  for (const [key, rule] of Object.entries(parseRulesDocument(text, path).toJS() ?? {})) {
+    const table = key.replace(/^public\./, "");
+    if (tables.has(table)) mistakes.push(`${table}: the table has two entries, also as public.${table}; merge them`);
     if (rule === "keep" || rule === "empty") tables.set(table, rule);
     else if (isMapping(rule)) tables.set(table, parseColumns(table, rule, mistakes));
     else mistakes.push(`${table}: ${JSON.stringify(rule)} is not a rule for a table; allowed: keep, empty, a mapping`);
@@ -55,7 +59,34 @@ export function parseRules(text: string, path: string): Rules {
   return { tables, mistakes };
 }
 
+export function refuseMistakes(copies: CopiesSpec, mistakes: readonly string[]): void {
+  const lines = [`${rulesPath(copies)} has ${pluralize(mistakes.length, "mistake")}:`, ...mistakes.toSorted()];
+  if (mistakes.length > 0) throw new UserError(`${lines.join("\n  ")}\nNothing was loaded; any former base stays.`);
+}
+
+/** Undefined if the column is not copied. */
+export const ruleOf = (table: TableRule | undefined, column: string): ColumnRule | undefined =>
+  typeof table === "object" ? table.columns.get(column) : table === "keep" ? table : undefined;
+
+/** Whether the column's originals may appear elsewhere in the base. */
+export const skipsSearch = (table: TableRule | undefined, column: string): boolean =>
+  typeof table === "object" && table.skipSearch.includes(column);
+
 const words = ["keep", "null", ...Object.keys(masks)];
+
+/** The keys of a table that take a list of columns. */
+export const listKeys = ["keep", "skipSearch"];
+
+const isExpression = (value: object): boolean =>
+  Object.keys(value).length === 1 &&
+  Object.entries(value).every(([key, text]) => ["sql", "fromMasked"].includes(key) && typeof text === "string");
+
+function adviseOnRule(key: string, value: unknown): string {
+  if (Array.isArray(value)) return suggest(key, listKeys) ?? "only keep and skipSearch take a list";
+  if (listKeys.includes(key)) return `write a list, as in ${key}: [${value}]`;
+  const allowed = `allowed: ${words.join(", ")}, { sql: "…" }, { fromMasked: "…" }`;
+  return (typeof value === "string" && suggest(value, words)) || allowed;
+}
 
 function parseColumns(table: string, mapping: object, mistakes: string[]): ColumnRules {
   const columns = new Map<string, ColumnRule>();
@@ -68,11 +99,10 @@ function parseColumns(table: string, mapping: object, mistakes: string[]): Colum
     if (key === "keep" && Array.isArray(value)) for (const column of value) add(String(column), "keep");
     else if (key === "skipSearch" && Array.isArray(value)) skipSearch = value.map(String);
     else if (value === null || words.includes(value)) add(key, value ?? "null");
-    else if (typeof value.sql === "string" && Object.keys(value).length === 1) add(key, { sql: value.sql });
+    else if (isExpression(value)) add(key, value);
     else {
-      const hint = (typeof value === "string" && suggest(value, words)) || `allowed: ${words.join(", ")}, { sql: "…" }`;
-      mistakes.push(`${table}.${key}: ${JSON.stringify(value)} is not a rule; ${hint}`);
-      add(key, { sql: `"${key.replaceAll('"', '""')}"` }); // the original, which causes no further mistake
+      mistakes.push(`${table}.${key}: ${JSON.stringify(value)} is not a rule; ${adviseOnRule(key, value)}`);
+      add(key, "null");
     }
   }
   return { columns, skipSearch };

@@ -45,8 +45,9 @@ claim_refresh() {
   exec 8> refresh.lock && { flock -n 8 || return $busy; } && keep_locks
 }
 
+# Reads the base's description from stdin.
 publish_base() {
-  printf %s "$2" > "$1/base.json" && sync -f "$1" && ln -sfn "$1" base.new && mv -T base.new base && sync .
+  cat > "$1/base.json" && sync -f "$1" && ln -sfn "$1" base.new && mv -T base.new base && sync .
 }
 
 read_base() {
@@ -77,7 +78,7 @@ copy_base() {
       -addext "subjectAltName=DNS:localhost,IP:127.0.0.1,IP:$2" -keyout "$1/server.key" -out "$1/server.crt" || return
   wait $copier || { has_room && return 1 || return $no_room; }
   kill $guard
-  cat "$base/base.json"
+  tee "$1/base.json" < "$base/base.json"
 }
 
 # The main process of a copy. It deletes the copy at the Unix time $1, when the disk runs short, or when the container is stopped.

@@ -11,6 +11,7 @@ import { labels } from "../../model/labels.ts";
 import { paths } from "../../model/paths.ts";
 import { shellQuote, upRepairsText } from "../../util/commandLine.ts";
 import { UserError } from "../../util/userError.ts";
+import type { AppliedRule } from "./appliedRules.ts";
 import { copyCommand, type PlanWithCopies } from "./feature.ts";
 
 /** What a refresh records about the masked base. Tables are named as in the rules file. */
@@ -24,6 +25,8 @@ export interface Base {
   readonly emptyTables: readonly string[];
   /** For each `table.column` whose values are not production's: whether it is null in the same rows. */
   readonly keepsNulls: Readonly<Record<string, boolean>>;
+  /** Missing in a base of format 5. */
+  readonly rules?: readonly AppliedRule[];
 }
 
 /** A bash script that calls the function of store.sh that its arguments name. */
@@ -37,15 +40,18 @@ export const cpuShares = 128;
 export const noRoom =
   "There is not enough disk space: copies leave 15 % of their disk free. Delete some, or set `copies.folder` to another disk.";
 
-/** `status` must not start a container, so the backup container, which is on the same host, has the time of the base. */
-const timeFile = `${paths.backups}/.copies-base`;
+/** `status` must not start a container, so the backup container, which is on the same host, has the time and the rules of the base. */
+const summaryFile = `${paths.backups}/.copies-base`;
+
+export type BaseSummary = Pick<Base, "time" | "rules">;
 
 /** Null if there is no base. Throws ContainerNotRunning. */
-export async function readBaseTime(plan: ClusterPlan): Promise<number | null> {
+export async function readBaseSummary(plan: ClusterPlan): Promise<BaseSummary | null> {
   const backup = containerOf(plan, "backup");
-  const [storeId, time] = (await Shell.in(backup).run(`cat ${timeFile}`)).stdout.split(" ");
+  const [storeId, time, ...rules] = (await Shell.in(backup).run(`cat ${summaryFile}`)).stdout.split(" ");
   const volume = await backup.engine.getVolume(storeVolume(plan.stack)).inspect().catch(ignoreNotFound);
-  return time && volume?.Labels?.[labels.copies] === storeId ? Number(time) : null;
+  if (!time || volume?.Labels?.[labels.copies] !== storeId) return null;
+  return { time: Number(time), ...(rules.length > 0 && { rules: JSON.parse(rules.join(" ")) }) };
 }
 
 export type Store = Awaited<ReturnType<typeof openStore>>;
@@ -81,9 +87,10 @@ export async function openStore(plan: PlanWithCopies) {
     readBase: async (): Promise<Base | null> => JSON.parse(await call("read_base")),
     /** Makes `folder` the base, atomically and durably. */
     async publishBase(folder: string, base: Base): Promise<void> {
-      await call("publish_base", folder, JSON.stringify(base));
-      const write = `printf %s "$1" > $0.new; sync $0.new; mv $0.new $0; sync ${paths.backups}`;
-      await backup.run(["sh", "-ec", write, timeFile, `${volume.Labels[labels.copies]} ${base.time}`]);
+      await job.container.run(["bash", "-c", storeScript(), "store", "publish_base", folder], JSON.stringify(base));
+      const write = `cat > $0.new; sync $0.new; mv $0.new $0; sync ${paths.backups}`;
+      const summary = `${volume.Labels[labels.copies]} ${base.time} ${JSON.stringify(base.rules)}`;
+      await backup.run(["sh", "-ec", write, summaryFile], summary);
     },
     [Symbol.asyncDispose]: () => job[Symbol.asyncDispose](),
   };
@@ -100,7 +107,11 @@ async function provideVolume(plan: PlanWithCopies, engine: Docker, image: string
   const { folder } = plan.copies;
   const name = storeVolume(plan.stack);
   const existing = await engine.getVolume(name).inspect().catch(ignoreNotFound);
-  if (existing && existing.Labels?.[labels.folder] === folder) return existing;
+  if (existing && !existing.Labels?.[labels.copies])
+    throw new UserError(
+      `Copies need the volume name ${name}, but another program has created that volume. Nothing was changed.`,
+    );
+  if (existing && existing.Labels[labels.folder] === folder) return existing;
   if (existing) throw new UserError(`\`copies.folder\` has changed. First: ${copyCommand(plan)} --delete-all`);
   const context = { engine, stack: plan.stack, image };
   if (folder && !(await runInSubfolder(context, folder, name, takeOwnership, 'mkdir -p "$1"')))

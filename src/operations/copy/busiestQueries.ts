@@ -1,6 +1,7 @@
 import { type Container, ContainerNotRunning } from "../../docker/container.ts";
 import { Shell } from "../../docker/shell.ts";
 import type { PlanWithCopies } from "../../features/copies/feature.ts";
+import { codeIn, type NameCondition, readConditionNames } from "../../features/copies/safeErrors.ts";
 import { Side } from "../../features/upgrade/sides.ts";
 import { clientScope } from "../../model/clusterPlan.ts";
 import { ServerUnavailable } from "../../postgres/connections.ts";
@@ -13,7 +14,8 @@ export async function planBusiestQueries(plan: PlanWithCopies, copy: Container):
   const statements = await readFromProduction(plan);
   if (typeof statements === "string")
     return async () => [finding("not-checked", `production's busiest statements were not checked: ${statements}`)];
-  const planAll = () => Promise.all(statements.map((each) => explain(copy, each)));
+  const nameCondition = await readConditionNames(copy);
+  const planAll = () => Promise.all(statements.map((each) => explain(copy, each, nameCondition)));
   const before = await planAll();
   const unplanned = before.filter((each) => typeof each === "string").length;
   const note = `${unplanned} of production's ${statements.length} busiest statements were not checked: they cannot be planned without their parameters, or need a newer base`;
@@ -40,12 +42,19 @@ async function readFromProduction(plan: PlanWithCopies): Promise<readonly Statem
   }
 }
 
-/** Returns the plan or the error. Planning runs immutable functions, which the migration may have written, so no superuser does it. */
-async function explain(copy: Container, { database, role, query }: Statement): Promise<Plan | string> {
-  const script = `timeout 60 psql -XAtq -v VERBOSITY=terse -d "$1" -U "$2" -c "explain (generic_plan, format json) $3"`;
+/**
+ * Returns the plan or the name of the error. Planning runs immutable functions, which the migration may have written. So no superuser
+ * does it, and no message is printed, which could quote production's statement.
+ */
+async function explain(
+  copy: Container,
+  { database, role, query }: Statement,
+  nameCondition: NameCondition,
+): Promise<Plan | string> {
+  const script = `timeout 60 psql -XAtq -v VERBOSITY=sqlstate -d "$1" -U "$2" -c "explain (generic_plan, format json) $3"`;
   const { exitCode, stdout, stderr } = await Shell.in(copy).run(script, database, role, query);
   if (exitCode === 0) return JSON.parse(stdout)[0].Plan;
-  return /(?:ERROR|FATAL): +(.*?)(?: at character \d+)?$/m.exec(stderr)?.[1] ?? "no plan within 60 s";
+  return exitCode === 124 ? "no plan within 60 s" : nameCondition(codeIn(stderr));
 }
 
 /** Quoted names, strings and comments. */

@@ -1,7 +1,7 @@
 import type { Rules } from "../../features/copies/rules.ts";
 import type { Base } from "../../features/copies/store.ts";
 import { formatDuration } from "../../util/progress.ts";
-import { formatBytes, formatCount, pluralize } from "../../util/units.ts";
+import { firstNames, formatBytes, formatCount, pluralize } from "../../util/units.ts";
 import type { Relation, Relations } from "./observeCopy.ts";
 import { blocksTable, type Statement } from "./statements.ts";
 
@@ -43,9 +43,8 @@ export function examineLocks(statements: readonly Statement[], base: Base, maxLo
     )
       findings.push(finding("concurrent-timeout", problem));
   }
-  const unbounded = statements.flatMap(({ lacksLockTimeout }, index) => (lacksLockTimeout ? index + 1 : []));
-  const list = `${unbounded.slice(0, 10).join(", ")}${unbounded.length > 10 ? ", …" : ""}`;
-  const text = `no lock_timeout is set for statement ${list}: while it waits for its lock behind a long query, all others queue behind it. Begin its transaction with: set local lock_timeout = '2s'`;
+  const unbounded = statements.flatMap(({ lacksLockTimeout }, index) => (lacksLockTimeout ? `${index + 1}` : []));
+  const text = `no lock_timeout is set for statement ${firstNames(unbounded)}: while it waits for its lock behind a long query, all others queue behind it. Begin its transaction with: set local lock_timeout = '2s'`;
   return unbounded.length > 0 ? [...findings, finding("lock-timeout", text)] : findings;
 }
 

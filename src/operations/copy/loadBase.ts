@@ -3,20 +3,20 @@ import { JobContainer } from "../../docker/job.ts";
 import { Shell } from "../../docker/shell.ts";
 import { readCatalog } from "../../features/copies/catalog.ts";
 import { type RunScript, type Samples, searchForLeaks } from "../../features/copies/leakSearch.ts";
-import { columnList, type MaskedTable, selectMasked, withoutValues } from "../../features/copies/maskedTables.ts";
+import type { MaskedTable } from "../../features/copies/maskedTables.ts";
 import { maskingRole } from "../../features/copies/masks.ts";
+import { type NameCondition, rethrowWithoutMessage } from "../../features/copies/safeErrors.ts";
 import { serverOptions } from "../../features/copies/serverOptions.ts";
 import { cpuShares, noRoom, type Store, storeScript } from "../../features/copies/store.ts";
 import { paths } from "../../model/paths.ts";
 import { startIsolatedServer } from "../../postgres/isolatedServer.ts";
 import { Server } from "../../postgres/server.ts";
-import { parallelJobCount, psql, withProgressPolling } from "../../replication/clientTools.ts";
-import { restoreInOrder } from "../../replication/restoreInOrder.ts";
-import { inParallel } from "../../util/inParallel.ts";
+import { parallelJobCount, withProgressPolling } from "../../replication/clientTools.ts";
 import { startMeter } from "../../util/meter.ts";
 import type { Progress } from "../../util/progress.ts";
-import { UserError, userMessage } from "../../util/userError.ts";
+import { UserError } from "../../util/userError.ts";
 import { copyGlobals } from "./copyGlobals.ts";
+import { type Loader, loadRows, restoreIndexes, restoreSchema, runEntries, toSource } from "./loadRows.ts";
 
 interface Load {
   readonly store: Store;
@@ -26,6 +26,7 @@ interface Load {
   readonly samples: Samples;
   /** Under which the database's functions find each other. */
   readonly searchPath: string;
+  readonly nameCondition: NameCondition;
   /** The empty folder for the base. */
   readonly hostPath: string;
 }
@@ -33,8 +34,6 @@ interface Load {
 /** Overrides production's defaults. Both sessions of a table must write and read its values in the same formats. */
 const sessionOptions =
   "-c statement_timeout=0 -c lock_timeout=0 -c transaction_timeout=0 -c idle_session_timeout=0 -c client_min_messages=error -c datestyle=ISO -c intervalstyle=postgres -c extra_float_digits=1 -c lc_monetary=C -c row_security=off";
-const toSource = `-h 127.0.0.1 -U ${maskingRole}`;
-const restore = `pg_restore --no-tablespaces -d "$PGDATABASE" /tmp/schema`;
 const disableWrappers =
   "select format('alter foreign data wrapper %I no handler', fdwname) from pg_foreign_data_wrapper";
 const setSequences = `select format('select setval(%L, %s)', format('%I.%I', schemaname, sequencename), last_value)
@@ -66,61 +65,43 @@ export async function loadBase(load: Load, progress: Progress): Promise<void> {
 }
 
 async function fill(load: Load, target: Server, progress: Progress): Promise<void> {
-  const { store, source, samples } = load;
+  const { store, source, tables, searchPath, nameCondition } = load;
   const { database } = store.plan.copies;
   const jobs = await parallelJobCount(target.container);
   const prelude = `set -eo pipefail; export PGDATABASE=${database} PGCLIENTENCODING=UTF8 PGOPTIONS='${sessionOptions}'`;
-  const run = async (script: string, ...args: readonly string[]) => {
-    const { exitCode, stderr } = await Shell.in(target.container).run(`${prelude}\n${script}`, ...args);
-    if (exitCode !== 0) throw new UserError(withoutValues(stderr.trim().split("\n").slice(0, 3).join("\n")));
-  };
+  const run: Loader["run"] = (script, ...args) => Shell.in(target.container).run(`${prelude}\n${script}`, ...args);
+  const loader = { run, nameCondition, jobs };
   await progress.step("Copying the schema", async () => {
     await copyGlobals(source, target, database);
-    await run(`pg_dump ${toSource} -Fc -f /tmp/schema --section=pre-data --section=post-data --exclude-schema=${maskingRole} \\
+    const { exitCode, stderr } =
+      await run(`pg_dump ${toSource} -Fc -f /tmp/schema --section=pre-data --section=post-data --exclude-schema=${maskingRole} \\
         --no-subscriptions --no-large-objects --no-security-labels $(pg_dump --help | grep -om 1 -e --no-statistics)
-      ${restore} --exit-on-error --section=pre-data
+      ${restoreSchema} --exit-on-error --section=pre-data
       pg_restore --list --section=post-data /tmp/schema | sed -e '/ MATERIALIZED VIEW DATA /{w /tmp/views' -e 'd}' > /tmp/list`);
+    if (exitCode !== 0) throw new UserError(stderr.trim().split("\n")[0]!); // no row has been read yet
     await target.rows((await target.values(disableWrappers, database)).join(";"), database);
     await target.rows((await source.values(setSequences, database)).join(";"), database);
   });
   await progress.step("Loading the masked rows and their indexes", (update) =>
     withProgressPolling(meterOf(load, target), update, async () => {
-      const pipe = `${psql} ${toSource} -c "$2" | ${psql} -v VERBOSITY=terse -c "$3" || { echo "while loading $1" >&2; exit 1; }`;
-      await inParallel(listTransfers(load), jobs, ({ name, from, to }) => run(pipe, name, from, to));
-      await run(restoreInOrder(`${restore} --exit-on-error`, "/tmp/list", jobs));
+      const rejected = await loadRows(loader, tables, searchPath);
+      const failures = rejected.length > 0 ? rejected : await restoreIndexes(loader);
+      if (failures.length > 0) throw new UserError(["The masked rows cannot be loaded:", ...failures].join("\n  "));
     }),
   );
   await progress.step("Refreshing materialized views, and analyzing", async () => {
     // A view of a foreign table cannot be refreshed, which is no reason to refuse the base.
-    const warn = (error: unknown) => progress.note(`A materialized view stays unpopulated: ${userMessage(error)}`);
-    await run(`${restore} -L /tmp/views`).catch(warn);
-    await target.rows("vacuum (analyze)", database);
+    for (const failure of await runEntries(loader, "/tmp/views"))
+      progress.note(`A materialized view stays unpopulated. ${failure}`);
+    await target.rows("vacuum (analyze)", database).catch(rethrowWithoutMessage("ANALYZE", nameCondition));
   });
   await progress.step("Searching the base for originals", async () => {
     const search: RunScript = (script, input) => target.container.run(["bash", "-c", `${prelude}\n${script}`], input);
-    const leaks = await searchForLeaks(search, await readCatalog(await target.client(database)), samples, jobs);
+    const leaks = await searchForLeaks(search, await readCatalog(await target.client(database)), load, jobs);
     if (leaks.length === 0) return;
     throw new UserError(`The base contains originals of masked columns:\n  ${leaks.join("\n  ")}
 Mask the columns on the left. If the values of one on the right are no secret, list it in its table's \`skipSearch\`.`);
   });
-}
-
-/** A pair of statements for each table or partition with rows, the largest first. */
-function listTransfers({ tables, searchPath }: Load) {
-  const setPath = `set search_path = ${searchPath}`;
-  const transfers = tables.flatMap((masked) => {
-    const { table, isEmpty } = masked;
-    return (isEmpty ? [] : table.parts.filter(({ bytes }) => bytes > 0)).map(({ sql, bytes }) => ({
-      name: table.name,
-      bytes,
-      from: `${setPath}; copy (${selectMasked(masked, `only ${sql}`)}) to stdout`,
-      // Rows that are frozen from the start are written once, and without WAL.
-      to: masked.movesRows
-        ? `${setPath}; copy ${table.sql} ${columnList(masked)} from stdin`
-        : `${setPath}; truncate only ${sql}; copy ${sql} ${columnList(masked)} from stdin (freeze)`,
-    }));
-  });
-  return transfers.toSorted((a, b) => b.bytes - a.bytes);
 }
 
 /** The base is at most about as large as the tables that it copies. */

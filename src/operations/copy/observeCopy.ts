@@ -1,5 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { Client } from "pg";
+import type { RowLockProbe } from "./rowLocks.ts";
 import { type LockSighting, locksQuery } from "./statementLog.ts";
 
 /** The locks and the size of the database at one moment. */
@@ -14,14 +15,30 @@ const sampleQuery = `select array(select to_json(held) from (${locksQuery}
     extract(epoch from statement_timestamp())::float8 * 1000 as at, pg_database_size(current_database())::float8 as bytes`;
 
 /** Takes a sample every 20 ms, or less often if many files make that costly, and a last one after `stopped`. */
-export async function sampleUntil(client: Client, stopped: AbortSignal): Promise<Sample[]> {
+export async function sampleUntil(client: Client, probe: RowLockProbe, stopped: AbortSignal): Promise<Sample[]> {
   const samples: Sample[] = [];
   for (;;) {
     const [isLast, start] = [stopped.aborted, performance.now()];
-    samples.push((await client.query(sampleQuery)).rows[0]);
+    const sample: Sample = (await client.query(sampleQuery)).rows[0];
+    samples.push({ ...sample, locks: [...sample.locks, ...(await findRowLocks(sample, samples.at(-1), probe))] });
     if (isLast) return samples;
     await delay(Math.max(20, 2 * (performance.now() - start)));
   }
+}
+
+/** The mode under which row locks on a large part of a table are reported. */
+export const rowLocksMode = "RowLocks";
+
+/** Only the tables of a transaction that lasts for two samples are probed, so that batches run undisturbed. */
+async function findRowLocks({ locks }: Sample, previous: Sample | undefined, probe: RowLockProbe) {
+  const lasting = locks.filter(
+    ({ mode, transaction }) =>
+      mode.startsWith("Row") && previous?.locks.some((each) => each.transaction === transaction),
+  );
+  const found = [];
+  for (const [table, holders] of Map.groupBy(lasting, (each) => each.table))
+    if (await probe.isLargelyLocked(table)) found.push(...holders.map((each) => ({ ...each, mode: rowLocksMode })));
+  return found;
 }
 
 /** A table, a partition or a view, before or after the migration. */

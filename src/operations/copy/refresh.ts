@@ -2,13 +2,15 @@ import { randomBytes } from "node:crypto";
 import pg from "pg";
 import { readBackups } from "../../features/backups/readBackups.ts";
 import { restoreTemporaryCopy } from "../../features/backups/temporaryCopy.ts";
+import { listAppliedRules } from "../../features/copies/appliedRules.ts";
 import { bytesOf, readCatalog } from "../../features/copies/catalog.ts";
-import { checkConstraints } from "../../features/copies/checkConstraints.ts";
+import { checkRules } from "../../features/copies/checkRules.ts";
 import { copyCommand, type PlanWithCopies } from "../../features/copies/feature.ts";
 import { sampleOriginals } from "../../features/copies/leakSearch.ts";
 import { applyRules, type MaskedTable } from "../../features/copies/maskedTables.ts";
-import { keyedHashSql, maskingRole, masks } from "../../features/copies/masks.ts";
-import { type Rules, readRules, rulesPath } from "../../features/copies/rules.ts";
+import { isMask, maskFunctionsSql, maskingRole } from "../../features/copies/masks.ts";
+import { type Rules, readRules, refuseMistakes } from "../../features/copies/rules.ts";
+import { readConditionNames, rethrowWithoutMessage } from "../../features/copies/safeErrors.ts";
 import { serverOptions } from "../../features/copies/serverOptions.ts";
 import { type Base, cpuShares, openStore, removeLeftovers, type Store } from "../../features/copies/store.ts";
 import { clientScope } from "../../model/clusterPlan.ts";
@@ -19,13 +21,14 @@ import { startIsolatedServer } from "../../postgres/isolatedServer.ts";
 import { Server } from "../../postgres/server.ts";
 import { searchPathQuery } from "../../replication/clientTools.ts";
 import { createProgress, type Progress } from "../../util/progress.ts";
-import { pluralize } from "../../util/units.ts";
+import { firstNames } from "../../util/units.ts";
 import { UserError } from "../../util/userError.ts";
 import { loadBase } from "./loadBase.ts";
 
 /** Builds a new masked base from the backups. The former base stays in use until the new one is complete and has no leak. */
 export async function refreshBase(plan: PlanWithCopies): Promise<Base> {
   const rules = readRules(plan);
+  refuseMistakes(plan.copies, rules.mistakes);
   try {
     await using store = await openStore(plan);
     await store.call("claim_refresh");
@@ -53,21 +56,28 @@ async function buildBase(store: Store, rules: Rules, progress: Progress): Promis
   const client = await source.client(database);
   const { tables, mistakes } = applyRules(rules, await readCatalog(client));
   const [searchPath = ""] = await source.values(`select '${maskingRole}, ' || ${searchPathQuery}`, database);
+  const nameCondition = await readConditionNames(restored.container);
   await progress.step("Checking the rules", async () => {
     const masking = await connect(restored.container, database, maskingRole);
     await using _session = { [Symbol.asyncDispose]: () => masking.end() };
     await masking.query(`set search_path = ${searchPath}`);
-    for (const table of tables) mistakes.push(...(await checkConstraints(masking, table)));
-    const lines = [`${rulesPath(plan.copies)} has ${pluralize(mistakes.length, "mistake")}:`, ...mistakes.sort()];
-    if (mistakes.length > 0) throw new UserError(`${lines.join("\n  ")}\nNothing was loaded; any former base stays.`);
+    for (const table of tables) mistakes.push(...(await checkRules(masking, table, nameCondition)));
+    refuseMistakes(plan.copies, mistakes);
   });
-  const omitted = listWithoutRule(tables);
-  const list = `${omitted.slice(0, 20).join(", ")}${omitted.length > 20 ? ", …" : ""}`;
-  if (list) progress.note(`Not copied, for lack of a rule: ${list}\nTo draft them: ${copyCommand(plan)} --rules`);
-  const samples = await progress.step("Sampling originals", () => sampleOriginals(client, tables));
+  const omitted = firstNames(listWithoutRule(tables));
+  if (omitted) progress.note(`Not copied, for lack of a rule: ${omitted}\nTo draft them: ${copyCommand(plan)} --rules`);
+  const samples = await progress.step("Sampling originals", () =>
+    sampleOriginals(client, tables).catch(rethrowWithoutMessage("Sampling", nameCondition)),
+  );
   const target = await store.claimFolder("base");
-  await loadBase({ store, source, tables, samples, searchPath, hostPath: target.hostPath }, progress);
-  const base = { time, version: versionOf(plan), database, ...describeDifferences(tables) };
+  await loadBase({ store, source, tables, samples, searchPath, nameCondition, hostPath: target.hostPath }, progress);
+  const base = {
+    time,
+    version: versionOf(plan),
+    database,
+    rules: listAppliedRules(tables),
+    ...describeDifferences(tables),
+  };
   await progress.step("Syncing the base to disk", () => store.publishBase(target.name, base));
   return base;
 }
@@ -94,7 +104,7 @@ async function prepareSource(source: Server, database: string): Promise<void> {
     `create role ${maskingRole} login bypassrls in role pg_read_all_data;
      grant connect, temporary on database ${pg.escapeIdentifier(database)} to ${maskingRole};
      alter database ${pg.escapeIdentifier(database)} connection limit -1;
-     ${keyedHashSql(randomBytes(32).toString("hex"))}`,
+     ${maskFunctionsSql(randomBytes(32).toString("hex"))}`,
     database,
   );
   const access = `local all all trust\nhost all ${maskingRole} 127.0.0.0/8 trust\n`;
@@ -117,6 +127,6 @@ function describeDifferences(tables: readonly MaskedTable[]): Pick<Base, "emptyT
   const changed = columnsOf(tables).filter(({ rule }) => rule !== "keep");
   return {
     emptyTables: empty.map(({ table }) => table.name),
-    keepsNulls: Object.fromEntries(changed.map(({ name, rule }) => [name, typeof rule === "string" && rule in masks])),
+    keepsNulls: Object.fromEntries(changed.map(({ name, rule }) => [name, isMask(rule)])),
   };
 }

@@ -7,6 +7,10 @@ import type { Trial } from "./tryMigration.ts";
 
 export const hasPassed = ({ findings }: Trial): boolean => findings.every(({ level }) => level !== "error");
 
+/** False if the masks, or a table that is empty only in the copy, may have decided the outcome. */
+export const isProven = ({ findings }: Trial): boolean =>
+  findings.every(({ kind }) => !["masked-constraint", "empty-table"].includes(kind));
+
 const hasFailed = ({ findings }: Trial) => findings.some(({ kind }) => kind === "failed");
 
 const inSeconds = (seconds: number) => formatDuration(1000 * seconds);
@@ -14,13 +18,16 @@ const inSeconds = (seconds: number) => formatDuration(1000 * seconds);
 /** Has none of the migration's own text, and so needs no escaping. */
 function headline(trial: Trial): string {
   const warnings = trial.findings.filter(({ level }) => level === "warning").length;
-  const passed = warnings > 0 ? `passes, with ${pluralize(warnings, "warning")}` : "passes";
+  const outcome = isProven(trial) ? "passes" : "runs on the copy, but is not proven";
+  const passed = warnings > 0 ? `${outcome}, with ${pluralize(warnings, "warning")}` : outcome;
   const verdict = hasFailed(trial) ? "fails" : hasPassed(trial) ? passed : "blocks a table for too long";
   return `The migration ${verdict}: ${pluralize(trial.statements.length, "statement")} in ${inSeconds(trial.seconds)}.`;
 }
 
-const footer = ({ copy, dataTime }: Trial) =>
-  `Tried on the copy ${copy}, with the masked data of ${formatMinute(dataTime)}. A copy is idle and compact, so production may take longer.`;
+function footer(trial: Trial): string {
+  const tried = `Tried on the copy ${trial.copy}, with the masked data of ${formatMinute(trial.dataTime)}. A copy is idle and compact, so production may take longer.`;
+  return isProven(trial) ? tried : `${tried}\nThe result is not proven: it depends on values that only production has.`;
+}
 
 function renderFindings({ findings }: Trial): string {
   const sorted = ["error", "warning", "note"].flatMap((level) => findings.filter((each) => each.level === level));
@@ -67,7 +74,7 @@ export function renderTrial(trial: Trial): string {
 export function renderTrialMarkdown(trial: Trial): string {
   const block = (text: string) => text && fence(printable(text).slice(0, maxCommentLength / 4));
   const parts = [
-    `${hasPassed(trial) ? "" : "⚠️ "}**${headline(trial)}**\n`,
+    `${hasPassed(trial) && isProven(trial) ? "" : "⚠️ "}**${headline(trial)}**\n`,
     block(renderFindings(trial)),
     collapsed("Statements", block(renderStatements(trial))),
     hasFailed(trial) && collapsed("The command's last output", block(trial.output.join("\n"))),

@@ -5,6 +5,7 @@ import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
+import { setTimeout as delay } from "node:timers/promises";
 import type { Container } from "../../docker/container.ts";
 import { imageId } from "../../docker/images.ts";
 import { removeContainer } from "../../docker/job.ts";
@@ -54,8 +55,12 @@ export function onThisMachine(copy: OpenCopy, { command }: CommandOptions): Runn
     const child = spawn("sh", ["-c", script, command], { ...options, detached: true });
     const stop = () => child.stdin.destroy();
     signal.addEventListener("abort", stop);
-    const exit = once(child, "exit").finally(stop);
-    return (await Promise.all([exit, readLines([child.stdout, child.stderr], onLine)]))[0][0] ?? 137;
+    const lines = readLines([child.stdout, child.stderr], onLine);
+    const [exitCode] = await once(child, "exit").finally(stop);
+    // A daemon that has left the process group may keep the output open for ever.
+    await Promise.race([lines, delay(2000, undefined, { ref: false })]);
+    for (const stream of [child.stdout, child.stderr]) stream.destroy();
+    return exitCode ?? 137;
   };
 }
 

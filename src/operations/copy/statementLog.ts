@@ -16,6 +16,8 @@ export interface LoggedStatement {
   readonly start: number;
   end: number;
   error?: string;
+  /** The SQLSTATE of the error. */
+  errorCode?: string;
   /** In seconds, and 0 for none. Known only for DDL. */
   lockTimeout?: number;
   /** The OIDs of the tables that it has rewritten. */
@@ -34,7 +36,7 @@ export interface LockSighting {
 
 /** The columns of a `LockSighting` but `at`, for the locks that make others wait for tables or for rows. */
 export const locksQuery = `select pid, virtualtransaction as transaction, relation::int8 as table, mode from pg_locks
-  where locktype = 'relation' and granted and mode ~ '^(RowExclusive|Share|ShareRowExclusive|Exclusive|AccessExclusive)Lock$'`;
+  where locktype = 'relation' and granted and mode ~ '^(RowShare|RowExclusive|Share|ShareRowExclusive|Exclusive|AccessExclusive)Lock$'`;
 
 /** With a lower `log_min_error_statement`, each line would repeat the whole query string, which may be a script of megabytes. */
 export const loggingOptions = [
@@ -99,7 +101,8 @@ export async function readStatements(input: Readable): Promise<LoggedStatement[]
   const statements: LoggedStatement[] = [];
   const sessions = new Map<number, Session>();
   for await (const line of readLines(input)) {
-    const { timestamp, pid, vxid: transaction, error_severity: severity, message, detail, context } = JSON.parse(line);
+    const entry = JSON.parse(line);
+    const { timestamp, pid, vxid: transaction, error_severity: severity, message, detail, context } = entry;
     const at = Date.parse(timestamp.replace(" ", "T").replace(" UTC", "Z"));
     const session = sessions.get(pid) ?? { pending: [], ownMarks: 0, isInExtension: false };
     sessions.set(pid, session);
@@ -113,6 +116,7 @@ export async function readStatements(input: Readable): Promise<LoggedStatement[]
     if (severity === "ERROR" || (severity === "FATAL" && session.current)) {
       if (!session.current) begin([{ text: "(a statement that PostgreSQL could not parse)", marks: 0 }]);
       session.current!.error = [message, detail].filter(Boolean).join(": ").slice(0, 500);
+      session.current!.errorCode = entry.state_code;
       begin([]);
     } else if (message.startsWith(prefix)) recordEvent(session, message.slice(prefix.length), at);
     else if (context !== undefined) continue;

@@ -1,4 +1,4 @@
-import type { Relations, Sample } from "./observeCopy.ts";
+import { type Relations, rowLocksMode, type Sample } from "./observeCopy.ts";
 import type { LockSighting, LoggedStatement } from "./statementLog.ts";
 
 /** What one statement of a migration did to the tables that existed before. `--json` prints these fields. */
@@ -29,6 +29,7 @@ export interface Lock {
 /** From the weakest mode to the strongest. See "Table-Level Locks" in PostgreSQL's manual. */
 const waiters = {
   RowExclusiveLock: "writes to the same rows",
+  [rowLocksMode]: "writes to many rows",
   ShareLock: "writes",
   ShareRowExclusiveLock: "writes",
   ExclusiveLock: "writes",
@@ -63,7 +64,7 @@ export function describeStatements(
       rewrites: [...new Set(rewrites.flatMap((oid) => tables.get(oid)?.name ?? []))],
       growthBytes: during.reduce((peak, { bytes }) => Math.max(peak, bytes - before), 0),
       ...(lockTimeout !== undefined && { lockTimeout }),
-      lacksLockTimeout: lockTimeout === 0 && strongest.some(blocksTable),
+      lacksLockTimeout: lockTimeout === 0 && strongest.some((lock) => strengthOf(lock) > 1),
     };
   });
 }

@@ -9,7 +9,9 @@ import { createProgress, say } from "../../util/progress.ts";
 import { callerDir, projectDir } from "../../util/project.ts";
 import { planBusiestQueries } from "./busiestQueries.ts";
 import { examineLocks, examineOutcome, examineTables, type Finding, finding } from "./findings.ts";
+import { examineMaskedReads, readDefinitions } from "./maskedReads.ts";
 import { readRelations, sampleUntil } from "./observeCopy.ts";
+import { startRowLockProbe } from "./rowLocks.ts";
 import { archiveFolder, type CommandOptions, inContainer, onThisMachine, type Runner } from "./runMigration.ts";
 import { finishLogging, loggingOptions, startLogging } from "./statementLog.ts";
 import { describeStatements, type Statement } from "./statements.ts";
@@ -46,22 +48,26 @@ export async function tryMigration(plan: PlanWithCopies, options: TryOptions): P
   await using _session = { [Symbol.asyncDispose]: () => client.end() };
   await client.query("set lock_timeout = '60s'"); // a prepared transaction keeps its locks
   const before = await readRelations(client);
+  const definitions = await readDefinitions(client);
   await startLogging(client, database);
   const { samples, failure, seconds, output } = await runAndSample(client, runner, copy, options);
-  if (!samples) return { copy: name, dataTime, seconds, findings: [finding("failed", lost)], statements: [], output };
+  if (typeof samples === "string")
+    return { copy: name, dataTime, seconds, findings: [finding("failed", samples)], statements: [], output };
   // The statistics of a session appear when it ends, and one that is left over would keep its locks.
   await client.query("select pg_terminate_backend(pid, 10000) from pg_stat_activity where usename = $1", [database]);
-  const statements = describeStatements(await finishLogging(server, client, database), samples, before);
+  const logged = await finishLogging(server, client, database);
+  const [statements, after] = [describeStatements(logged, samples, before), await readRelations(client)];
   const findings = [
     ...examineOutcome(failure, statements),
     ...examineLocks(statements, base, options.maxLock),
-    ...examineTables(before, await readRelations(client), base, rules),
+    ...examineTables(before, after, base, rules),
+    ...examineMaskedReads(logged, { base, before, after, definitions }),
     ...(await compareQueries()),
   ];
   return { copy: name, dataTime, seconds, findings, statements, output };
 }
 
-/** `samples` is undefined if the copy's server has stopped. */
+/** If the sampling fails, `samples` is the reason. */
 async function runAndSample(client: Client, runner: Runner, copy: NewCopy, { timeout, signal }: TryOptions) {
   const output: string[] = [];
   const onLine = (line: string) => {
@@ -69,9 +75,13 @@ async function runAndSample(client: Client, runner: Runner, copy: NewCopy, { tim
     say(`| ${shown}`); // with the prefix, GitHub Actions takes no line for a workflow command
     if (output.push(shown.slice(0, 500)) > 20) output.shift();
   };
+  await using probe = await startRowLockProbe(copy.server, client, copy.database);
   signal.throwIfAborted();
   const [ended, timedOut, start] = [new AbortController(), AbortSignal.timeout(1000 * timeout), performance.now()];
-  const sampling = sampleUntil(client, ended.signal).catch(() => ended.abort());
+  const sampling = sampleUntil(client, probe, ended.signal).catch((error) => {
+    ended.abort();
+    return error.severity === "ERROR" ? `the locks on the copy cannot be observed: ${error.message}` : lost;
+  });
   const exitCode = await runner(onLine, AbortSignal.any([signal, timedOut, ended.signal])).finally(() => ended.abort());
   const seconds = Math.round(performance.now() - start) / 1000;
   const failure = timedOut.aborted

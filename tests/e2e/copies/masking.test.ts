@@ -1,11 +1,12 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { join, relative } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { parseDocument } from "yaml";
 import { engineAt } from "../../../src/docker/engine.ts";
 import { serverOf } from "../../../src/features/copies/copies.ts";
 import { createCopy } from "../../../src/features/copies/createCopy.ts";
 import { openStore } from "../../../src/features/copies/store.ts";
+import { projectDir } from "../../../src/util/project.ts";
 import { dayMs } from "../../../src/util/units.ts";
 import { startCluster, type TestCluster } from "../../support/cluster.ts";
 import { mountDisk } from "../../support/disk.ts";
@@ -54,7 +55,16 @@ test("before the first refresh, each command says what to do next", async () => 
   expect(await refusal("pr-1", "--try", "true", "--image", "")).toContain("must not be empty");
 });
 
-test("all mistakes in the rules are reported at once, before anything is loaded", async () => {
+test("mistakes that need no database are reported before the restore", async () => {
+  writeRules("users: { phone: phoen }\naudits: all");
+  const output = await refusal("--refresh");
+  expect(output).toMatch(
+    /audits: "all" is not a rule for a table.*\n.*users.phone: "phoen" is not a rule; did you mean phone/,
+  );
+  expect(output).not.toContain("Restoring");
+});
+
+test("all other mistakes in the rules are reported at once, before anything is loaded", async () => {
   writeRules(`users:
   keep: [id, created_at, words, nmae]
   email: hash
@@ -63,7 +73,7 @@ test("all mistakes in the rules are reported at once, before anything is loaded"
   token: { sql: "'00000000-0000-0000-0000-000000000000'" }
   tier: name
   tags: null
-  phone: phoen
+  phone: null
   manager: { sql: "phone::int" }
   greeting: text
 logins: { keep: [tenant], email: email }
@@ -71,37 +81,34 @@ sessions: { email: { sql: "pg_read_file('/etc/passwd')" } }
 events: { keep: [id], day: { sql: "no_such_function()" } }
 user: keep
 schema_migrations: { version: text }
-audits: all
 `);
   const output = await refusal("--refresh");
   for (const mistake of [
     "users.nmae: there is no such column; did you mean name?",
     "users.words: a tsvector has the words",
-    'users.email: value for domain address violates check constraint "address_check"',
-    "users.name: value too long for type character varying(40)",
+    "users.email: check_violation of address_check. Use scramble",
+    "users.name: string_data_right_truncation. The result is too long",
     "users.code: the mask email has 28 characters, but the column takes 8",
-    'users.token: duplicate key value violates unique constraint "users_token_key"',
+    "users.token: unique_violation of users_token_key",
     "users.tier: the mask name is for text",
     "users.tags: the rule is null, but the column is `not null`",
-    'users.phone: "phoen" is not a rule; did you mean phone?',
-    'users.manager: invalid input syntax for type integer: "…"',
+    "users.manager: invalid_text_representation",
     "users.greeting: the column is generated",
     "logins.id: the column has no rule, but cannot be left out",
     "logins.email: breaks the foreign key logins_email_fkey, because users.email has another rule",
     "schema_migrations.version: values of the mask text may collide in a unique index",
-    "sessions.email: permission denied for function pg_read_file",
+    "sessions.email: insufficient_privilege",
     "events.day: function no_such_function() does not exist",
     "user: there is no such table; did you mean users?",
-    'audits: "all" is not a rule for a table',
   ])
     expect(output).toContain(mistake);
-  expect(output).toContain("has 18 mistakes");
+  expect(output).toContain("has 16 mistakes");
   expect(output).not.toContain("Loading");
   expect(folders()).toEqual([]);
 });
 
 test("the drafted rules keep what the file has, and give a base", async () => {
-  writeRules('# Ours.\nusers: { code: { sql: "id" } }\naudits: empty\nno_columns: keep\n');
+  writeRules('# Ours.\npublic.users: { code: { sql: "id" } }\naudits: empty\nno_columns: keep\n');
   await copy("--rules");
   expect(await copy("--rules")).toContain("No column lacks a rule");
   rules = readFileSync(join(cluster.directory, "configs/copies.yaml"), "utf8");
@@ -161,7 +168,9 @@ test("joins, constraints, sequences and derived data hold in a copy", async () =
     audits: 0,
     no_columns: 1,
   });
-  expect(await query(url, "insert into users (email, name) values ('a@b', 'A') returning id")).toEqual([{ id: 2001 }]);
+  // Replayed WAL puts a sequence up to 32 values ahead.
+  const insert = "insert into users (email, name) values ('a@b', 'A') returning id between 2001 and 2033 as continues";
+  expect(await query(url, insert)).toEqual([{ continues: true }]);
   await expect(query(url, "insert into logins values (1, 0, 'nobody@b')")).rejects.toThrow("foreign key");
 });
 
@@ -204,7 +213,7 @@ test("an original in kept JSON, text or the schema refuses the base, and the for
 
 test("a refresh that is killed leaves nothing, and of two at once one is refused", async () => {
   const document = parseDocument(rules);
-  document.setIn(["users", "skipSearch"], ["name", 'Odd "name"']);
+  document.setIn(["public.users", "skipSearch"], ["name", 'Odd "name"']);
   writeRules(document.toString());
   const holder = await openStore(plan());
   await holder.call("claim_refresh");
@@ -216,7 +225,7 @@ test("a refresh that is killed leaves nothing, and of two at once one is refused
   await copy("--refresh");
   expect((await listed()).base.dataTime).toBeGreaterThan(base.dataTime);
   expect(folders()).toEqual(["base", "copy-pr-1"]);
-  expect(await query(url, "select from users where id = 2001")).toHaveLength(1);
+  expect(await query(url, "select from users where id > 2000")).toHaveLength(1);
 });
 
 test("`up` and `preview` leave copies alone, and `copies.max` limits them", async () => {
@@ -230,7 +239,9 @@ test("`up` and `preview` leave copies alone, and `copies.max` limits them", asyn
 });
 
 test("a copy expires without any command", async () => {
-  await createCopy({ ...plan(), copies: { ...plan().copies, days: 15_000 / dayMs } }, "brief");
+  // This process looks for the rules in its own checkout.
+  const rules = relative(join(projectDir, "configs"), join(cluster.directory, "configs/copies.yaml"));
+  await createCopy({ ...plan(), copies: { ...plan().copies, rules, days: 15_000 / dayMs } }, "brief");
   const containers = () => engineAt().listContainers({ all: true, filters: { name: [`${cluster.name}-copy-brief`] } });
   await expect.poll(containers, { timeout: 60_000 }).toEqual([]);
   expect(await cluster.paste(`ls -A ${store()}/copy-brief-*`)).toBe("");

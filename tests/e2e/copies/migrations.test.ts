@@ -1,5 +1,7 @@
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { basename, join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { parse } from "yaml";
 import type { Trial } from "../../../src/operations/copy/tryMigration.ts";
@@ -29,7 +31,7 @@ afterAll(() => cluster?.[Symbol.asyncDispose]());
 async function tryCommand(command: string, ...options: readonly string[]) {
   const { exitCode, stdout, stderr } = await cluster.try("copy", "pr-1", "--json", "--try", command, ...options);
   expect(stdout, stderr).not.toBe("");
-  const trial: Trial = JSON.parse(stdout);
+  const trial: Trial & { proven: boolean } = JSON.parse(stdout);
   const dangers = trial.findings.map(({ kind }) => kind).filter((kind) => !["no-rule", "not-checked"].includes(kind));
   return { exitCode, dangers, ...trial };
 }
@@ -94,6 +96,40 @@ test.for([
   expect(JSON.stringify(findings)).not.toContain("alice");
 });
 
+test.for([
+  "update orders set total = 0 where id % 4 = 0",
+  "select count(*) from (select from customers for update) locked",
+  "do $$ begin delete from countries; end $$",
+])("row locks on a large part of a table count against the limit: %s", async (sql) => {
+  const trial = await trySql(`${sql}; select pg_sleep(2)`);
+  expect(trial).toMatchObject({ exitCode: 1, dangers: ["blocks"] });
+  expect(trial.findings[0]!.text).toMatch(/blocks writes to many rows of \w+ for/);
+});
+
+test("row locks on a few rows, or of batches that commit, block nothing", async () => {
+  const batches = `do $$ begin for batch in 0..19 loop
+    update orders set total = 1 where id between batch * 5000 and batch * 5000 + 4999; perform pg_sleep(0.1); commit; end loop; end $$`;
+  const few = "update orders set total = 0 where id < 1000; select pg_sleep(2)";
+  const trial = await tryCommand(`psql -c ${shellQuote(batches)} -c ${shellQuote(few)}`, "--image", image);
+  expect(trial).toMatchObject({ exitCode: 0, dangers: [], proven: true });
+});
+
+test.for([
+  "alter table customers alter email type varchar(28)",
+  "create table emails (email text primary key); insert into emails select lower(email) from customers",
+])("a success that depends on masked values is not proven: %s", async (sql) => {
+  const command = `psql -c ${shellQuote(withTimeout + sql)}`;
+  const { stdout } = await cluster.run("copy", "pr-1", "--image", image, "--try", command, "--max-lock", "600");
+  expect(stdout).toMatch(/reads customers.email, which is masked.*\nThe result is not proven[^\n]*\n$/s);
+  expect(stdout).not.toContain("passes");
+});
+
+test("a failure on a masked column says that the mask may be the cause", async () => {
+  const { exitCode, findings } = await trySql(`${withTimeout} alter table customers alter email type varchar(27)`);
+  expect(exitCode).toBe(1);
+  expect(findings.map(({ text }) => text).join()).toMatch(/customers.email.*the mask may be the cause/);
+});
+
 // topologies.test.ts has the fifth, which needs PostgreSQL 18.
 test("harmless migrations that linters flag are not reported", async () => {
   const harmless = [
@@ -140,19 +176,22 @@ test("the statements of one query string are told apart, also around an extensio
   );
 });
 
-test("Prisma Migrate and Knex are observed as psql is", async () => {
+test("Prisma Migrate, Knex and node-pg-migrate are observed as psql is", async () => {
   cpSync(join(import.meta.dirname, "tools"), join(cluster.directory, "app"), { recursive: true });
-  const packages = "prisma@6.19.3 @prisma/adapter-pg@7.10.1 knex@3.3.0 pg@8.23.1";
+  const packages = "prisma@6.19.3 @prisma/adapter-pg@7.10.1 knex@3.3.0 node-pg-migrate@7.9.1 pg@8.23.1";
   await cluster.paste(`cd app && echo {} > package.json && npm install --ignore-scripts --no-audit ${packages}`);
+  // With a driver adapter, Prisma runs its schema engine as WebAssembly. The variables keep it from downloading the native engines.
   const prisma = await tryCommand(
-    `cd app; export CHECKPOINT_DISABLE=1 PRISMA_SCHEMA_ENGINE_BINARY=/bin/true
+    `cd app; export CHECKPOINT_DISABLE=1 PRISMA_SCHEMA_ENGINE_BINARY=/bin/true PRISMA_QUERY_ENGINE_LIBRARY=/bin/true
     npx prisma migrate resolve --applied 0_base && npx prisma migrate deploy`,
     "--max-lock=0.01",
   );
-  expect(prisma.dangers).toEqual(["blocks", "lock-timeout"]);
+  expect(prisma.dangers, prisma.output.join("\n")).toEqual(["blocks", "lock-timeout"]);
   expect(prisma.statements.find(({ text }) => text.includes("CREATE INDEX"))!.locks).toMatchObject([writes]);
   const knex = await tryCommand("cd app; npx knex migrate:latest --knexfile knexfile.cjs", "--max-lock=0.01");
   expect(knex.dangers).toEqual(["blocks", "lock-timeout", "rewrite"]);
+  const nodePgMigrate = await tryCommand("cd app; npx node-pg-migrate up --migrations-dir sql", "--max-lock=600");
+  expect(nodePgMigrate, nodePgMigrate.output.join("\n")).toMatchObject({ exitCode: 0, dangers: ["lock-timeout"] });
 });
 
 test("a command that never connects, hangs or is interrupted does not pass", async () => {
@@ -164,13 +203,22 @@ test("a command that never connects, hangs or is interrupted does not pass", asy
   expect(interrupted).toMatchObject({ exitCode: 130, stdout: "" });
 });
 
+test("a daemon that keeps the command's output open does not hold the report back", async () => {
+  const { output, seconds } = await tryCommand("setsid sleep 120 & echo $!");
+  process.kill(Number(output[0]));
+  expect(seconds).toBeLessThan(120);
+});
+
+const runOf = (file: string, job: string, word: string): string =>
+  parse(readFileSync(join(projectDir, ".github/workflows", file), "utf8")).jobs[job].steps.find(({ run = "" }) =>
+    run.includes(word),
+  ).run;
+
 test("the workflow gives a pull request's code only its copy, and its text stays text in the comment", async () => {
-  const runOf = (file: string, job: string, word: string): string =>
-    parse(readFileSync(join(projectDir, ".github/workflows", file), "utf8")).jobs[job].steps.find(({ run = "" }) =>
-      run.includes(word),
-    ).run;
-  mkdirSync(join(cluster.directory, "request/configs"), { recursive: true });
-  writeFileSync(join(cluster.directory, "request/configs/copies.yaml"), "orders: { described: keep }");
+  // As `init` lays it out: the cluster is in a subfolder of the application.
+  const folder = basename(cluster.directory);
+  mkdirSync(join(cluster.directory, "request", folder, "configs"), { recursive: true });
+  writeFileSync(join(cluster.directory, "request", folder, "configs/copies.yaml"), "orders: { described: keep }");
   writeFileSync(
     join(cluster.directory, "request/migrate"),
     `echo "interfaces: $(ls /sys/class/net | grep -c eth), token: \${GITHUB_TOKEN:-none}, $DATABASE_URL"
@@ -179,17 +227,29 @@ test("the workflow gives a pull request's code only its copy, and its text stays
     psql -c 'alter table orders add described text, add undescribed text'
     psql -c 'select "\n\`\`\`\n</details>@team ![](x)"'`,
   );
-  const setUp = `export RUNNER_TEMP=$PWD/temp STACK=${cluster.name} COPY=pr-7 IMAGE=${image} COMMAND='sh migrate' GITHUB_TOKEN=secret`;
+  const setUp = `export RUNNER_TEMP=$PWD/temp FOLDER=${folder} STACK=${cluster.name} COPY=pr-7 IMAGE=${image} COMMAND='sh migrate' GITHUB_TOKEN=secret`;
   const report = await cluster.paste(`set -e; ${setUp}; mkdir -p temp/artifact
     (cd request; ${runOf("migration.yml", "pack", "tar")}); mv temp/migration.tar temp/artifact
-    ! { ${runOf("copies.yml", "try", "--try")} }; cat temp/migration.md`);
+    cd ..; ! { ${runOf("copies.yml", "try", "--try")} }; cat "$RUNNER_TEMP/migration.md"`);
   expect(report).toMatch(/interfaces: 0, token: none, postgresql:\/\/app:\*\*\*@127.0.0.1:5432/);
   expect(report).not.toMatch(/sees \/|writes files|orders\.described/);
   expect(report).toMatch(/The migration fails.*orders\.undescribed has no rule.*@team/s);
   expect(report.replaceAll(/^(`{3,})\n.*?\n\1$/gms, "")).not.toMatch(/@team|!\[/);
-  expect(await cluster.paste(`${setUp}; ${runOf("copies.yml", "delete", "--delete")}`)).toContain(
+  expect(await cluster.paste(`${setUp}; cd ..; ${runOf("copies.yml", "delete", "--delete")}`)).toContain(
     "Deleted the copy pr-7",
   );
+});
+
+test("the daily job deletes the copies of closed pull requests, and only those", async () => {
+  await using github = createServer(({ url }, response) =>
+    response.end(JSON.stringify({ state: url === "/repos/acme/shop/pulls/8" ? "closed" : "open" })),
+  ).listen(0, "127.0.0.1");
+  await cluster.run("copy", "pr-8");
+  const api = `GITHUB_API_URL=http://127.0.0.1:${(github.address() as AddressInfo).port} GITHUB_REPOSITORY=acme/shop`;
+  await cluster.paste(`set -e; export FOLDER=. STACK=${cluster.name} GITHUB_TOKEN=secret ${api}
+    ${runOf("copies.yml", "refresh", "closed")}`);
+  const { stdout } = await cluster.run("copy");
+  expect([stdout.includes("pr-1 "), stdout.includes("pr-8 ")]).toEqual([true, false]);
 });
 
 test("`--delete-all` also works once the key is removed", async () => {

@@ -83,3 +83,4 @@ create materialized view initials as select left(name, 5) from directory;
 create statistics pairs on name, email from users;
 reset role;
 analyze users, logins, events, directory;
+checkpoint;

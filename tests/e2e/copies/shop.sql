@@ -12,3 +12,5 @@ insert into orders select n, n % 1000 + 1, n % 1000 + 1, 'a note', n from genera
 alter table orders add constraint has_total check (total is not null);
 create table countries (code text);
 insert into countries select n from generate_series(1, 50) n;
+create table pgmigrations (id serial primary key, name varchar(255) not null, run_on timestamp not null);
+insert into pgmigrations (name, run_on) values ('1700000000001_init', now());

@@ -2,6 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { withoutLiterals } from "../../../src/operations/copy/busiestQueries.ts";
 import { examineLocks, examineOutcome, finding } from "../../../src/operations/copy/findings.ts";
+import { examineMaskedReads } from "../../../src/operations/copy/maskedReads.ts";
 import type { Relation, Sample } from "../../../src/operations/copy/observeCopy.ts";
 import { renderTrialMarkdown } from "../../../src/operations/copy/report.ts";
 import type { LoggedStatement } from "../../../src/operations/copy/statementLog.ts";
@@ -67,6 +68,53 @@ test("an error that the command ignores is reported, unless it is that of a tool
   const kindsAfter = (text: string) => examineOutcome(false, [statement({ text, error: "no" }), statement({})]);
   expect(kindsAfter("alter table x")).toMatchObject([{ kind: "ignored-error" }]);
   expect(kindsAfter("SELECT from history")).toEqual([]);
+});
+
+function maskedReadsOf(texts: readonly string[], last: Partial<LoggedStatement> = {}): string[] {
+  const users = (email: string) =>
+    new Map([[7, { oid: 7, name: "users", isTable: true, columns: { 1: "id", 2: email } } as unknown as Relation]]);
+  const base = { time: 0, version: 17, database: "app", emptyTables: [], keepsNulls: { "users.email": true } };
+  const definitions = [
+    { name: "backfill", text: "update orders set x = (table addresses)" },
+    { name: "addresses", text: "select email from public.users" },
+  ];
+  const statements = texts.map((text, index) => ({
+    ...logged("a", 0, 1),
+    text,
+    ...(index === texts.length - 1 && last),
+  }));
+  const state = { base, before: users("email"), after: users("Mail"), definitions };
+  return examineMaskedReads(statements, state).map(({ text }) => text);
+}
+
+test.for([
+  ["insert into emails select lower(EMAIL) from public.users"],
+  ['/* renamed */ update "users" set x = "Mail"::int'],
+  ["create table emails as select email from users"],
+  ["select u.* from users u"],
+  ["do $$ begin execute 'delete from users where email is null'; end $$"],
+  ["create index on users ((email::int))"],
+  ["call backfill()"],
+  ["create function fill() returns void as $$ update users set x = email $$ language sql", "select fill()"],
+])("success depends on a masked column: %s", (texts) => {
+  const all = [texts].flat();
+  expect(maskedReadsOf(all)).toEqual([expect.stringMatching(`^statement ${all.length} reads users.email.*may fail`)]);
+});
+
+test.for([
+  "select count(*) from users",
+  "update users set x = id -- not email",
+  "create index on users (email)",
+  "alter table users alter email type text",
+  "comment on column users.email is 'x'",
+  "insert into emails select email from signups",
+])("success depends on no masked column: %s", (text) => expect(maskedReadsOf([text])).toEqual([]));
+
+test("the mask may be the cause of an error about values, but not of any other", () => {
+  const failedWith = (errorCode: string) =>
+    maskedReadsOf(["alter table users alter email set not null"], { error: "failed", errorCode });
+  expect(failedWith("23502")).toEqual([expect.stringContaining("the mask may be the cause")]);
+  expect(failedWith("42501")).toEqual([]);
 });
 
 test("production's statements lose their strings and comments", () => {

@@ -1,0 +1,2 @@
+-- Applied: see shop.sql.
+select 1 / 0;
