@@ -6,10 +6,11 @@ import { restoreTemporaryCopy } from "../../src/features/backups/temporaryCopy.t
 import { serverOptions } from "../../src/features/copies/serverOptions.ts";
 import { paths } from "../../src/model/paths.ts";
 import { startIsolatedServer } from "../../src/postgres/isolatedServer.ts";
-import { startCluster, type TestCluster } from "../../tests/support/cluster.ts";
+import { checkOut } from "../../tests/support/checkOut.ts";
+import { TestCluster } from "../../tests/support/cluster.ts";
 import { mountDisk } from "../../tests/support/disk.ts";
 import { query } from "../../tests/support/query.ts";
-import { type Benchmark, measureSeconds } from "./run.ts";
+import { type Benchmark, lastRelease, measureSeconds } from "./run.ts";
 import { insertShopRows, shopSchema } from "./subscriber.ts";
 
 const rules = `customers: { keep: [id, created_at], name: name, email: email, address: text }
@@ -17,9 +18,11 @@ orders: keep
 items: keep
 events: keep`;
 
-async function startShop(resources: AsyncDisposableStack, gigabytes: number): Promise<TestCluster> {
-  const cluster = resources.use(await startCluster("async", { nodes: [{ name: "pg-1" }], tuning: "auto" }));
-  const url = await cluster.connectionString();
+async function startShop(resources: AsyncDisposableStack, gigabytes: number, revision?: string): Promise<TestCluster> {
+  const cluster = resources.use(await TestCluster.create({ mode: "async", nodes: [{ name: "pg-1" }], tuning: "auto" }));
+  if (revision) checkOut(cluster, revision);
+  await cluster.up();
+  const url = (await cluster.run("url")).stdout.trim();
   await query(url, shopSchema);
   while ((await query(url, `select where pg_database_size('app') < ${gigabytes}e9`)).length > 0)
     await query(url, insertShopRows(80_000));
@@ -90,6 +93,20 @@ export const copiesBenchmark: Benchmark = {
       async () => refreshIn(xfs.path).then(async () => ({ "copy on XFS": await measureCopy(cluster) })),
     ];
   },
+};
+
+export const releaseRefreshBenchmark: Benchmark = {
+  title: "this code and the last release: a refresh of 1 GB",
+  unit: "s",
+  targets: [{ of: "refresh", over: lastRelease, atMost: 1.1 }],
+  contestants: (resources) =>
+    Promise.all(
+      [undefined, lastRelease].map(async (revision) => {
+        const cluster = await startShop(resources, 1, revision);
+        cluster.configure({ copies: { rules: "copies.yaml" } });
+        return async () => ({ [revision ?? "refresh"]: await measureSeconds(() => cluster.run("copy", "--refresh")) });
+      }),
+    ),
 };
 
 /** Grows a small base with files instead of rows: a copy never reads them, and 20 GB of rows need 100 GB to build. */

@@ -16,7 +16,7 @@ import { BarePulumi } from "./barePulumi.ts";
 import { blockedReplayContestants } from "./blockedReplay.ts";
 import { archiveRateBenchmark, disasterBenchmark, oldVersionsBenchmark } from "./bucket.ts";
 import { HandMadeCluster, type ReferenceCluster } from "./byHand.ts";
-import { copiesBenchmark, largeCopyBenchmark } from "./copies.ts";
+import { copiesBenchmark, largeCopyBenchmark, releaseRefreshBenchmark } from "./copies.ts";
 import { hostContestants } from "./hosts.ts";
 import { importContestants } from "./import.ts";
 import { inputsBenchmark } from "./inputs.ts";
@@ -129,6 +129,7 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   status: statusBenchmark,
   release: releaseBenchmark,
   "release-host": releaseHostBenchmark,
+  "release-refresh": releaseRefreshBenchmark,
   backup: {
     title: "a full backup of 2 GB, taken from a standby",
     unit: "s",
