@@ -83,7 +83,7 @@ export function containerArgs(inputs: CommonInputs, planned: ContainerPlan): doc
     name: container,
     // Docker's DNS publishes the hostname to the whole network, where an application may have a `proxy` of its own.
     // So only containers with a data volume use the short name.
-    hostname: planned.keeps ? name : internalHostName(name),
+    hostname: planned.volumeMount ? name : internalHostName(name),
     image,
     networksAdvanced: [{ name: network, aliases: [...aliases] }],
     user: "postgres",
@@ -117,14 +117,14 @@ export function containerArgs(inputs: CommonInputs, planned: ContainerPlan): doc
 }
 
 function volumeMounts({ volumes, plan }: CommonInputs, planned: ContainerPlan) {
-  const { name, role, keeps, installs } = planned;
+  const { name, role, volumeMount, installs } = planned;
   const secrets = { volumeName: backupSecretsVolume(plan.stack), containerPath: `${paths.config}/${secretsFolder}` };
   return [
     { volumeName: volumes.config.name, containerPath: paths.config, readOnly: !installs },
     ...(role === "backup" ? [{ ...secrets, readOnly: true }] : []),
     ...(installs ? [{ hostPath: installs.host, containerPath: installs.path, readOnly: true }] : []),
     ...(role === "node" || role === "arbiter" ? [{ volumeName: volumes.alive.name, containerPath: paths.alive }] : []),
-    ...(keeps ? [{ volumeName: volumes.own[name]!.name, containerPath: keeps.path }] : []),
+    ...(volumeMount ? [{ volumeName: volumes.own[name]!.name, containerPath: volumeMount.path }] : []),
     ...bindMountsOf([planned]).map(({ host, path }) => ({ hostPath: host, containerPath: path })),
   ];
 }

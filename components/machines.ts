@@ -30,7 +30,7 @@ export async function surveyProgram(
     resources: state.resources,
     prefix,
     unknown: hosts.map(({ name }) => name).filter((name) => addressesOf(name, unknown).length > 0),
-    ifSilent: !createsMachines ? "leave" : pulumi.runtime.isDryRun() ? "postpone" : "wait",
+    onUnreachable: !createsMachines ? "leave" : pulumi.runtime.isDryRun() ? "postpone" : "wait",
     say: (line) => void log("info", line),
   });
   return { state, unknown, machines: machines.map((each) => ({ ...each, sources: addressesOf(each.host, late) })) };
@@ -47,7 +47,7 @@ export function createReleaseHook(
   { generation, sources }: Survey["machines"][number],
 ): command.local.Command {
   const disposable = plan.containers.flatMap((each) =>
-    each.host === host.name && each.keeps && !each.keeps.forGood ? each.keeps.volume : [],
+    each.host === host.name && each.volumeMount && !each.volumeMount.isRetained ? each.volumeMount.volume : [],
   );
   const environment = {
     STACK: driftSummary.apply(() => plan.stack),

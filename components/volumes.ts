@@ -40,13 +40,13 @@ export function createVolumes(cluster: ClusterContext, images: PerHost<Images>):
   );
   const byResource: Record<string, docker.Volume> = {};
   const data = plan.containers.flatMap((container) => {
-    const { name, keeps } = container;
-    if (keeps === undefined) return [];
-    const resource = `${prefix}${keeps.resource ?? `${name}-data`}`;
+    const { name, volumeMount } = container;
+    if (volumeMount === undefined) return [];
+    const resource = `${prefix}${volumeMount.resource ?? `${name}-data`}`;
     const host = hostOfContainer(cluster, container);
     const node = plan.nodes.find((each) => each.name === name);
-    const volume = node?.dataFolder ? bindToFolder(cluster, node, host, images.get(host)!) : keeps.volume;
-    byResource[resource] ??= create(host, resource, volume, keeps.forGood ? retained : {});
+    const volume = node?.dataFolder ? bindToFolder(cluster, node, host, images.get(host)!) : volumeMount.volume;
+    byResource[resource] ??= create(host, resource, volume, volumeMount.isRetained ? retained : {});
     return [[name, byResource[resource]] as const];
   });
   return { config, alive, secrets, data: Object.fromEntries(data) };
@@ -59,13 +59,13 @@ function bindToFolder(
   host: Host,
   { main, copyHooks }: Images,
 ): pulumi.Input<string> {
-  if (pulumi.runtime.isDryRun()) return node.keeps.volume;
+  if (pulumi.runtime.isDryRun()) return node.volumeMount.volume;
   const afterPreflightAndImage = pulumi.all([driftSummary, ...copyHooks.map(({ stdout }) => stdout)]);
   return pulumi.all([host.dockerHost, main, afterPreflightAndImage]).apply(async ([address, image]) => {
     const engine = engineAt(address);
     // An unreachable host must not block the update of the others.
     if ((await findPingError(engine)) === undefined)
       await provideDataVolume({ engine, stack, image }, node).catch(abort);
-    return node.keeps.volume;
+    return node.volumeMount.volume;
   });
 }

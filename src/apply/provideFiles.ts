@@ -51,8 +51,8 @@ export async function provideFiles(): Promise<void> {
   const files = declaredFiles(allNodes);
   const image = requireEnv("IMAGE");
   for (const folder of bindMountsOf(containers)) await prepareBindMount(folder, stack, image);
-  const { folder, keeps } = containers.find(({ name }) => name === "backup") ?? {};
-  const repository = keeps ? process.env[environmentName("backup/pgbackrest.conf")] : undefined;
+  const { folder, volumeMount } = containers.find(({ name }) => name === "backup") ?? {};
+  const repository = volumeMount ? process.env[environmentName("backup/pgbackrest.conf")] : undefined;
   await using job = await JobContainer.start({
     stack,
     purpose: "files",
@@ -60,7 +60,8 @@ export async function provideFiles(): Promise<void> {
     volumes: {
       [paths.config]: `${stack}-config`,
       ...(allNodes.length > 0 && { [`${paths.config}/${secretsFolder}`]: backupSecretsVolume(stack) }),
-      ...(repository && (folder ? { [folder.path]: `${folder.host}:ro` } : { [keeps!.path]: `${keeps!.volume}:ro` })),
+      ...(repository &&
+        (folder ? { [folder.path]: `${folder.host}:ro` } : { [volumeMount!.path]: `${volumeMount!.volume}:ro` })),
       ...dataMounts(nodes),
     },
     ...(repository?.includes("repo1-s3") && { network: "bridge" }),
@@ -101,7 +102,7 @@ export async function provideFiles(): Promise<void> {
 const isNode = (each: ContainerPlan): each is NodePlan => each.role === "node";
 
 const dataMounts = (nodes: readonly NodePlan[]): Record<string, string> =>
-  Object.fromEntries(nodes.map(({ name, keeps }) => [`/volumes/${name}`, `${keeps.volume}:ro`]));
+  Object.fromEntries(nodes.map(({ name, volumeMount }) => [`/volumes/${name}`, `${volumeMount.volume}:ro`]));
 
 async function hasDataOnOtherHost(stack: string, image: string, nodes: readonly NodePlan[]): Promise<boolean> {
   const hosts: readonly HostSpec[] = JSON.parse(requireEnv("HOSTS"));

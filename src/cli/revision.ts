@@ -115,7 +115,7 @@ async function planWithCode(folder: string, stack: string, codeFolder: string): 
     volumes: {
       config: named(plan.configVolume),
       alive: named(plan.aliveVolume),
-      own: Object.fromEntries(plan.containers.map(({ name, keeps }) => [name, named(keeps?.volume ?? "")])),
+      own: Object.fromEntries(plan.containers.map(({ name, volumeMount }) => [name, named(volumeMount?.volume ?? "")])),
     },
   };
   const schema = (spec.logical?.schema ?? []).map((path: string) => {

@@ -34,7 +34,7 @@ export function gather(plan: ClusterPlan, connections: Connections, options: Gat
   );
   const arbiter = readArbiter(plan);
   // The backups feature checks the repository's disk.
-  const withData = plan.containers.filter(({ role, keeps }) => keeps !== undefined && role !== "backup");
+  const withData = plan.containers.filter(({ role, volumeMount }) => volumeMount !== undefined && role !== "backup");
   const common = allOf<Omit<Evidence, "at">>({
     plan,
     isForUp: !load,
@@ -45,8 +45,8 @@ export function gather(plan: ClusterPlan, connections: Connections, options: Gat
     fastFailover: byName(plan.fastFailover === false ? [] : plan.nodes, (name) =>
       readFastFailover(plan, name).catch(noAnswer),
     ),
-    diskSpace: byName(withData, (name, { keeps }) =>
-      readDiskSpace(containerOf(plan, name), keeps!.path).catch(recordFailure),
+    diskSpace: byName(withData, (name, { volumeMount }) =>
+      readDiskSpace(containerOf(plan, name), volumeMount!.path).catch(recordFailure),
     ),
     deployments: readDeployments(plan),
     crashes: byName(plan.nodes, async (name) =>

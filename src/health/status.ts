@@ -161,7 +161,7 @@ function memberStatus(evidence: Evidence, name: string): MemberStatus {
   const scope = scopeOf(plan, name);
   const member = membersOf(evidence, scope.name).find((each) => each.name === name);
   const primaryRole = plan.logical
-    ? (scope.follows ?? scope.name) === plan.logical.publisher
+    ? (scope.replicatesFrom ?? scope.name) === plan.logical.publisher
       ? "publisher"
       : "subscriber"
     : "primary";

@@ -47,13 +47,13 @@ export interface ContainerPlan {
   readonly host?: string;
   readonly published?: PublishedPorts;
   /**
-   * The container's own volume, mounted at `path`. With `forGood`, the volume is retained when the container or the
+   * The container's own volume, mounted at `path`. With `isRetained`, the volume is retained when the container or the
    * stack is removed. `resource` is the volume's name in Pulumi, if that is not derived from the container's name.
    */
-  readonly keeps?: {
+  readonly volumeMount?: {
     readonly volume: string;
     readonly path: string;
-    readonly forGood: boolean;
+    readonly isRetained: boolean;
     readonly resource?: string;
   };
   /**
@@ -101,7 +101,7 @@ export interface NodePlan extends ContainerPlan {
   /** The host port for clients that do not use the proxy. It is also in `ports`. */
   readonly directPort?: number;
   /** The data volume, `<stack>-<name>-data`. */
-  readonly keeps: NonNullable<ContainerPlan["keeps"]>;
+  readonly volumeMount: NonNullable<ContainerPlan["volumeMount"]>;
   /** The folder of the host in which the data volume has its subfolder; undefined for Docker's own folder. */
   readonly dataFolder?: string;
   /** The name of the node's Patroni cluster. */
@@ -118,7 +118,7 @@ export interface ScopePlan {
   /** Patroni's dynamic configuration (`patronictl show-config`), as YAML: the settings of all of the scope's nodes. */
   readonly settings: string;
   /** During a major upgrade, on the scope that clients do not use: the scope from which it replicates. */
-  readonly follows?: string;
+  readonly replicatesFrom?: string;
 }
 
 /** The name of the Patroni scope for a stack's nodes of one major version. */

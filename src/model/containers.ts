@@ -70,7 +70,7 @@ export function planNode(spec: ClusterSpec, node: NodeSpec): NodePlan {
   return {
     ...(directPort && { directPort }),
     ...planContainer(spec, "node", { name, command: ["node"], ports, metrics: { port: 8008 }, ...placement }),
-    keeps: { volume: `${stack}-${name}-data`, path: paths.dataVolume, forGood: true },
+    volumeMount: { volume: `${stack}-${name}-data`, path: paths.dataVolume, isRetained: true },
     ...(dataFolder && { dataFolder }),
     scope: mode === "logical" ? (follows ?? name) : scopeOf(stack, version),
     ...(version !== defaultVersion && { postgres: version }),
@@ -83,7 +83,7 @@ export const planArbiters = (spec: ClusterSpec): readonly ContainerPlan[] =>
   planOnEachHost(spec, "arbiter", (name) => ({
     command: ["arbiter"],
     metrics: { port: 2379 },
-    keeps: { volume: `${spec.stack}-${name}`, path: paths.etcd, forGood: false },
+    volumeMount: { volume: `${spec.stack}-${name}`, path: paths.etcd, isRetained: false },
     ...(spec.internalPorts && { published: arbiterPorts(spec.internalPorts) }),
   }));
 

@@ -133,7 +133,7 @@ async function forgetResources(prepared: Prepared, plan: ClusterPlan, engines: r
   await refuseAttachedContainers(stack, engines);
   const removed = await forgetStack(prepared, stack, engines, [
     ...commonVolumes(plan),
-    ...containersWithRole(plan, "arbiter").map(({ keeps }) => keeps!.volume),
+    ...containersWithRole(plan, "arbiter").map(({ volumeMount }) => volumeMount!.volume),
   ]);
   writeStdout(`Removed ${removed.join(", ") || "nothing"}, and Pulumi's state of stack ${stack}.\n`);
   const lost = await dropLostSecrets(prepared, stack);

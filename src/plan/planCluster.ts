@@ -38,9 +38,15 @@ export function planCluster(spec: ClusterSpec): ClusterPlan {
   const at: AddressResolver = (name, service) => serviceAddress(hosts, containerPlanOf({ containers }, name), service);
   const scopes = [...Map.groupBy(nodes, ({ scope }) => scope)].map(([name, members]) => {
     const stanza = stanzaOf(spec, name);
-    const follows = upstreamScopeOf(spec, name);
+    const replicatesFrom = upstreamScopeOf(spec, name);
     const settings = renderSettings(withVersionDefaults(specForScope(spec, name), members[0]!), stanza);
-    return { name, nodes: members.map((node) => node.name), stanza, settings, ...(follows && { follows }) };
+    return {
+      name,
+      nodes: members.map((node) => node.name),
+      stanza,
+      settings,
+      ...(replicatesFrom && { replicatesFrom }),
+    };
   });
   const files = renderCoreFiles(spec, nodes, arbiters, listeners, at);
   const plan: ClusterPlan = {

@@ -56,7 +56,7 @@ export async function findLossesOnPrimaries(plan: ClusterPlan, options: LossOpti
     });
     return (await Promise.all(perNode)).flat();
   };
-  return (await Promise.all(plan.scopes.filter(({ follows }) => !follows).map(findOnScope))).flat();
+  return (await Promise.all(plan.scopes.filter(({ replicatesFrom }) => !replicatesFrom).map(findOnScope))).flat();
 }
 
 /** True also for a running server that fails to answer. `findLossesOnNode` then reports why. */

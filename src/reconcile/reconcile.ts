@@ -50,7 +50,7 @@ export async function reconcileCluster(
       const container = patroni.container(primary);
       const { engine } = container;
       // During an upgrade, each PostgreSQL version validates its settings with its own image.
-      const trialImage = scope.follows ? (await container.inspect())!.Image : image;
+      const trialImage = scope.replicatesFrom ? (await container.inspect())!.Image : image;
       await applySettings(patroni, connections, plan, { stack: plan.stack, image: trialImage, resources, engine });
       const reconcileOn = async (node: string) => {
         const container = patroni.container(node);

@@ -15,7 +15,7 @@ describe("what a release has recorded can be planned with", () => {
   test.each([...read("e68f6ca"), ...read("eaf26dc")])("%s", (_, environment) => {
     const spec = specFromEnvironment(environment);
     const plan = planCluster(spec);
-    expect(plan.nodes.map(({ keeps }) => keeps.volume)).toEqual(
+    expect(plan.nodes.map(({ volumeMount }) => volumeMount.volume)).toEqual(
       spec.nodes.map(({ name }) => `${spec.stack}-${name}-data`),
     );
     expect(JSON.stringify(plan)).not.toMatch(/undefined|NaN/);

@@ -19,7 +19,7 @@ export async function versionAt(connectionString: string): Promise<number> {
 export function leaderOf(cluster: TestCluster, which: "clients" | "followers" = "clients"): Promise<string> {
   const serving = clientScope(cluster.plan);
   const { nodes } =
-    which === "clients" ? serving : cluster.plan.scopes.find(({ follows }) => follows === serving.name)!;
+    which === "clients" ? serving : cluster.plan.scopes.find(({ replicatesFrom }) => replicatesFrom === serving.name)!;
   return until(() => cluster.primary(nodes).catch(() => undefined), {
     timeout: 60_000,
     onTimeout: () => new Error(`none of ${nodes} is the primary`),

@@ -86,7 +86,7 @@ export async function restoreContestants(resources: AsyncDisposableStack): Promi
   const primary = await cluster.primary();
   const timeRestore = async (work: (job: JobContainer) => Promise<unknown>) => {
     const target = await docker.createVolume({ Name: `${name}-target` });
-    const source = plan.nodes.find((node) => node.name !== primary)!.keeps.volume;
+    const source = plan.nodes.find((node) => node.name !== primary)!.volumeMount.volume;
     try {
       await using job = await JobContainer.start({
         stack: name,

@@ -37,7 +37,7 @@ export async function provideDataVolume(context: Context, node: NodePlan): Promi
   const { engine, stack } = context;
   const {
     dataFolder: folder,
-    keeps: { volume },
+    volumeMount: { volume },
   } = node;
   if (folder === undefined) return void (await engine.createVolume({ Name: volume, Labels: stackLabels(stack) }));
   const existing = await engine.getVolume(volume).inspect().catch(ignoreNotFound);

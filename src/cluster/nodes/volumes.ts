@@ -71,7 +71,7 @@ export async function hasUsableData(job: JobContainer, nodes: readonly NodePlan[
   return pickNewestNodes(survey, nodes).size > 0;
 }
 
-const describeVersionMismatch = (stack: string, { keeps: { volume } }: NodePlan, { version }: OtherVersionData) =>
+const describeVersionMismatch = (stack: string, { volumeMount: { volume } }: NodePlan, { version }: OtherVersionData) =>
   `The volume ${volume} holds data of PostgreSQL ${version}, and ${stackConfigPath(stack)} declares another version. Nothing was started, and the data is unchanged.
 To keep using this data, set \`postgres: ${version}\`. For an empty database: ${commandLine("destroy")} --stack ${stack} --delete-data`;
 
@@ -81,7 +81,7 @@ To keep using this data, set \`postgres: ${version}\`. For an empty database: ${
  */
 function describeForeignData(
   stack: string,
-  { name, container, keeps: { volume } }: NodePlan,
+  { name, container, volumeMount: { volume } }: NodePlan,
   { foreign, version }: ForeignData,
   image: string,
 ): string {
@@ -116,7 +116,7 @@ Correct its owner on that host, and try again: docker run --rm --user root ${opt
 
 /** Picks each scope's node with the newest data. Throws a UserError if a scope's volumes have different system identifiers. */
 export function pickNewestNodes(survey: Survey, nodes: readonly NodePlan[]): Map<string, string> {
-  const all = nodes.flatMap(({ name, scope, keeps: { volume } }) => {
+  const all = nodes.flatMap(({ name, scope, volumeMount: { volume } }) => {
     const data = survey[name];
     return data && "system" in data ? [{ name, scope, volume, ...data }] : [];
   });
@@ -147,7 +147,7 @@ function refuseMixedSystems(directories: readonly (DataDirectory & { readonly vo
  * longer declared.
  */
 export async function dataVolumes({ stack, nodes }: ClusterPlan, docker: Docker): Promise<Docker.Volume[]> {
-  const declared = new Set([...nodes.map(({ keeps }) => keeps.volume), backupsVolume(stack)]);
+  const declared = new Set([...nodes.map(({ volumeMount }) => volumeMount.volume), backupsVolume(stack)]);
   const { Volumes } = await docker.listVolumes();
   const isLabelled = ({ Name, Labels }: Docker.VolumeInspectInfo) =>
     Labels?.[labels.stack] === stack && Name.endsWith("-data");
@@ -169,7 +169,8 @@ export async function findDataLoss(plan: ClusterPlan): Promise<string | undefine
   // Docker returns null for no volumes, despite the type.
   const present = new Set(listed.flatMap(({ Volumes }) => (Volumes ?? []).map(({ Name }) => Name)));
   // A folder outlives its volume. The hook that writes the config files finds out whether the folder has data.
-  if (clientNodes(plan).some(({ keeps, dataFolder }) => dataFolder || present.has(keeps.volume))) return undefined;
+  if (clientNodes(plan).some(({ volumeMount, dataFolder }) => dataFolder || present.has(volumeMount.volume)))
+    return undefined;
   return explainLoss(plan, present.has(backupsVolume(plan.stack)));
 }
 
@@ -187,7 +188,7 @@ export function explainLoss(plan: ClusterPlan, hasVolume: boolean): string {
 
 /** The message for lost data: how to recover it, and how to start with an empty database instead. */
 export function describeDataLoss(stack: string, nodes: readonly NodePlan[], backups: AvailableBackups): string {
-  const volumes = nodes.map(({ keeps }) => keeps.volume).join(", ");
+  const volumes = nodes.map(({ volumeMount }) => volumeMount.volume).join(", ");
   const recovery =
     backups === "no backups"
       ? `A copy of this machine, such as a snapshot, may have the volumes: restore one of them, and run \`up\` again.`
@@ -220,7 +221,9 @@ async function findShortageOnHost(
   if (host !== undefined && (await findPingError(engine))) return undefined;
   const { Volumes } = await engine.listVolumes();
   const present = new Set(Volumes.map(({ Name }) => Name));
-  const added = after.nodes.filter((node) => node.host === host && !node.dataFolder && !present.has(node.keeps.volume));
+  const added = after.nodes.filter(
+    (node) => node.host === host && !node.dataFolder && !present.has(node.volumeMount.volume),
+  );
   const newNodes = added.filter((node) => !before.nodes.some((each) => each.name === node.name));
   const remedy = `\`${commandLine("up")} --stack ${after.stack}\` without the new nodes; then add them again`;
   await using connections = new Connections();

@@ -263,7 +263,7 @@ const walFileNumber = (file: string) =>
 
 /** Lets the new nodes of an upgrade use a stanza that earlier nodes may have used. The earlier backups stay until they expire. */
 async function prepareUpgradeStanza({ plan, scope, withClient }: PrimaryContext, repair: Repair): Promise<void> {
-  if (!plan.backups || !scope.follows || (await withClient(readUpgradeState)).entrance) return;
+  if (!plan.backups || !scope.replicatesFrom || (await withClient(readUpgradeState)).entrance) return;
   await repair("prepare the backup stanza for the new nodes", () =>
     Promise.all(
       repositoriesOf(plan).map((service) =>

@@ -90,10 +90,10 @@ export function planBackupContainers(spec: ClusterSpec, service: BackupService):
     const container = planContainer(spec, "backup", {
       name: containerOfVersion(spec, version, service),
       command: ["backup", ...(place.length > 0 ? ["serve", ...place] : [])],
-      keeps: {
+      volumeMount: {
         volume: volumeOf(spec.stack, service),
         path: paths.backups,
-        forGood: true,
+        isRetained: true,
         resource: withKind("backups", service),
       },
       ...(folder && { folder }),

@@ -46,7 +46,7 @@ export async function restoreTemporaryCopy(
 ): Promise<JobContainer> {
   const service = second ?? (await findActiveService(plan));
   if (recovery.length === 0) await ensureRestoreTest(plan, scope, 0, report);
-  const { name, keeps, folder } = containerPlanOf(plan, backupContainerFor(plan, scope.name, service));
+  const { name, volumeMount, folder } = containerPlanOf(plan, backupContainerFor(plan, scope.name, service));
   const backupContainer = containerOf(plan, name);
   if (!repositoryAt) await backupContainer.run(["backup", "flush", scope.stanza]);
   const job = await JobContainer.start(
@@ -57,7 +57,7 @@ export async function restoreTemporaryCopy(
       network: service.repository.s3 ? "bridge" : "none",
       cpuShares,
       ...(dataFolder ? { existingFolders: { [paths.dataVolume]: dataFolder } } : { scratch: paths.dataVolume }),
-      volumes: folder ? { [folder.path]: `${folder.host}:ro` } : { [keeps!.path]: `${keeps!.volume}:ro` },
+      volumes: folder ? { [folder.path]: `${folder.host}:ro` } : { [volumeMount!.path]: `${volumeMount!.volume}:ro` },
     },
     backupContainer.engine,
   );

@@ -30,7 +30,7 @@ export const databases: RuntimeFeature = {
     const servers = await pendingServers;
     // A scope with `follows` is a copy of another one, and nothing can be repaired there.
     const observed = plan.scopes
-      .filter(({ follows }) => !follows)
+      .filter(({ replicatesFrom }) => !replicatesFrom)
       .map(async (scope) => {
         const [primary] = writableNodes({ servers }, scope);
         return primary ? [[scope.name, await readDatabases(containerOf(plan, primary)).catch(noAnswer)] as const] : [];

@@ -35,7 +35,7 @@ export async function seedFromBaseBackup(subscriber: Subscriber): Promise<void> 
     image: (await container.inspect())!.Image,
     network: plan.network,
     volumes: {
-      [paths.dataVolume]: plan.nodes.find(({ name }) => name === node)!.keeps.volume,
+      [paths.dataVolume]: plan.nodes.find(({ name }) => name === node)!.volumeMount.volume,
       [paths.config]: `${plan.configVolume}:ro`,
     },
   };

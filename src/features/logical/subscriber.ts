@@ -26,7 +26,7 @@ export function publisherConninfo(
 }
 
 export const subscribersOf = ({ scopes, logical }: ClusterPlan): readonly string[] =>
-  scopes.filter(({ name, follows }) => !follows && name !== logical!.publisher).map(({ name }) => name);
+  scopes.filter(({ name, replicatesFrom }) => !replicatesFrom && name !== logical!.publisher).map(({ name }) => name);
 
 export const publicationsOf = ({ publications }: LogicalSpec, node: string): readonly string[] =>
   publications.filter(({ subscribers }) => subscribers.includes(node)).map(({ name }) => name);

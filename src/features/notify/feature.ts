@@ -92,7 +92,7 @@ function renderConfig(plan: ClusterPlan, at: AddressResolver): string {
     Object.fromEntries(polled.filter(isSelected).map((each) => [each.name, metricsUrlOf(each)]));
   const notifiers = containersWithRole(plan, "notify");
   const beside = notifiers.map(({ name, host }) => [name, urls((each) => isHostLocal(each) && each.host === host)]);
-  const upgradeNodes = plan.scopes.filter(({ follows }) => follows).flatMap(({ nodes }) => nodes);
+  const upgradeNodes = plan.scopes.filter(({ replicatesFrom }) => replicatesFrom).flatMap(({ nodes }) => nodes);
   const arbiters = containersWithRole(plan, "arbiter");
   const etcdUrls = (members: readonly ContainerPlan[]) =>
     members.map(({ name }) => `https://${hostAndPort(at(name, "etcd"))}`);

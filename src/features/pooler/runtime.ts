@@ -70,7 +70,7 @@ export const pooling: RuntimeFeature = {
   probe: poolerProbe as RuntimeFeature["probe"] & {},
   async reconcile({ plan, scope, withClient }, repair) {
     // Also on the new nodes of an upgrade, so that they are ready for the cutover.
-    if (plan.pooling && isClientScope(plan, scope.follows ?? scope.name))
+    if (plan.pooling && isClientScope(plan, scope.replicatesFrom ?? scope.name))
       await withClient((client) => ensureAuthQuery(client, repair));
   },
 };

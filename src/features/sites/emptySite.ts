@@ -34,7 +34,7 @@ async function isKnownEmpty(plan: ClusterPlan, node: NodePlan): Promise<boolean>
   if (result) return result.exitCode === 0;
   // A folder outlives its volume.
   if (node.dataFolder) return false;
-  return (await container.engine.getVolume(node.keeps.volume).inspect().catch(ignoreNotFound)) === undefined;
+  return (await container.engine.getVolume(node.volumeMount.volume).inspect().catch(ignoreNotFound)) === undefined;
 }
 
 export function describeEmptySite(plan: ClusterPlan, { node, site }: SiteReport): { detail: string; remedy: string } {

@@ -81,8 +81,9 @@ begin
   delete from upgrade.statements where ctid = place;
 end $$;
 
-create function upgrade.here_and_there(step text, target regclass, how bool) returns void language plpgsql as $$
-declare sql text := format('select upgrade.%s(%L, %L)', step, target, how);
+-- Calls the function named `step` on this side, and replicates the call to the other.
+create function upgrade.run_on_both_sides(step text, target regclass, enable bool) returns void language plpgsql as $$
+declare sql text := format('select upgrade.%s(%L, %L)', step, target, enable);
 begin
   execute sql;
   perform upgrade.send(sql);
@@ -94,12 +95,12 @@ declare it upgrade.tables;
 begin
   select * into it from upgrade.tables where relation = target;
   if it.identity = 'f' and it.has_key and (target, 'default') in (table upgrade.identified) then
-    perform upgrade.here_and_there('identify', target, false);
+    perform upgrade.run_on_both_sides('identify', target, false);
     select * into it from upgrade.tables where relation = target;
   elsif it.can_be_sent and it.needs_identity then
-    perform upgrade.here_and_there('identify', target, true);
+    perform upgrade.run_on_both_sides('identify', target, true);
   end if;
-  if it.can_be_sent <> it.is_sent then perform upgrade.here_and_there('set_sent', target, it.can_be_sent); end if;
+  if it.can_be_sent <> it.is_sent then perform upgrade.run_on_both_sides('set_sent', target, it.can_be_sent); end if;
   return it.can_be_sent and not it.is_sent;
 end $$;
 

@@ -28,7 +28,7 @@ export const upgrade: RuntimeFeature = {
   async observe(plan, pendingServers) {
     const servers = await pendingServers;
     const findings = plan.scopes
-      .filter(({ follows }) => follows)
+      .filter(({ replicatesFrom }) => replicatesFrom)
       .map((scope) => {
         const unchecked = (reason: string) => [
           unknown(
@@ -58,7 +58,7 @@ const resumeAdvice = (plan: ClusterPlan) =>
 
 /** Checks replication to `scope`, per database. Broken replication is only a note, because clients do not depend on these nodes. */
 async function checkReplication(plan: ClusterPlan, scope: ScopePlan, servers: Evidence["servers"]): Promise<Finding[]> {
-  const [sourceNode, targetNode] = [plan.scopes.find(({ name }) => name === scope.follows)!, scope].map(
+  const [sourceNode, targetNode] = [plan.scopes.find(({ name }) => name === scope.replicatesFrom)!, scope].map(
     (each) => writableNodes({ servers }, each)[0],
   );
   if (!sourceNode || !targetNode) return [];
@@ -98,13 +98,13 @@ async function checkReplication(plan: ClusterPlan, scope: ScopePlan, servers: Ev
  */
 async function reconcileUpgrade({ plan, scope, container, withClient }: PrimaryContext, repair: Repair): Promise<void> {
   const { entrance } = await withClient(readUpgradeState);
-  if (entrance === (scope.follows ? "open" : "closed"))
+  if (entrance === (scope.replicatesFrom ? "open" : "closed"))
     throw new UserError(
-      `Clients ${scope.follows ? "are" : "are not"} routed to ${scope.nodes.join(", ")}, which contradicts the stack file. What to do: ${resumeAdvice(plan)}`,
+      `Clients ${scope.replicatesFrom ? "are" : "are not"} routed to ${scope.nodes.join(", ")}, which contradicts the stack file. What to do: ${resumeAdvice(plan)}`,
     );
-  if (scope.follows && !entrance)
+  if (scope.replicatesFrom && !entrance)
     await repair("close the replicating nodes to clients", () => withClient(closeToClients));
-  if (plan.scopes.some(({ follows }) => follows)) return;
+  if (plan.scopes.some(({ replicatesFrom }) => replicatesFrom)) return;
   const { rowCount } = await withClient((client) =>
     client.query(`select from pg_roles where rolname = '${upgradeRole}'`),
   );

@@ -86,9 +86,13 @@ export interface Pair {
 export async function findPairs(plan: ClusterPlan, resources: AsyncDisposableStack): Promise<readonly Pair[]> {
   const find = async (scope: string) =>
     resources.use(await Side.find(plan, plan.scopes.find(({ name }) => name === scope)!));
-  const isPublisher = ({ follows }: ScopePlan) => Number(isClientScope(plan, follows!));
-  const targets = plan.scopes.filter(({ follows }) => follows).toSorted((a, b) => isPublisher(a) - isPublisher(b));
-  return Promise.all(targets.map(async ({ name, follows }) => ({ from: await find(follows!), to: await find(name) })));
+  const isPublisher = ({ replicatesFrom }: ScopePlan) => Number(isClientScope(plan, replicatesFrom!));
+  const targets = plan.scopes
+    .filter(({ replicatesFrom }) => replicatesFrom)
+    .toSorted((a, b) => isPublisher(a) - isPublisher(b));
+  return Promise.all(
+    targets.map(async ({ name, replicatesFrom }) => ({ from: await find(replicatesFrom!), to: await find(name) })),
+  );
 }
 
 /** One database on both sides of a pair. */

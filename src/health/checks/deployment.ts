@@ -45,7 +45,7 @@ function findOutdatedFiles({ checksums }: Deployment, newest: Deployment): strin
 
 function findStaleContainers({ plan, containers }: DeploymentEvidence, names: readonly string[], image?: string) {
   // A major upgrade runs two images, and the pooler keeps its own until `update --pool`.
-  if (image === undefined || plan.scopes.some(({ follows }) => follows)) return [];
+  if (image === undefined || plan.scopes.some(({ replicatesFrom }) => replicatesFrom)) return [];
   return names.filter(
     (name) => !containerPlanOf(plan, name).staysConnected && (containers[name]?.image ?? image) !== image,
   );

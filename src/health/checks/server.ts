@@ -83,7 +83,7 @@ function examineAccess(evidence: Evidence, node: string, server: Server): Findin
     return fail("access", detail, reloadCommand(evidence, node), node);
   }
   // During an upgrade, pg_hba.conf admits the upgrade role, but only from other nodes.
-  const isUpgraded = evidence.plan.scopes.some(({ follows }) => follows);
+  const isUpgraded = evidence.plan.scopes.some(({ replicatesFrom }) => replicatesFrom);
   const superusers = server.superusers.filter((role) => !(isUpgraded && role === upgradeRole));
   if (superusers.length > 0 && !server.standby) {
     const names = superusers.join(", ");

@@ -56,7 +56,7 @@ export function examineSlots(evidence: Evidence, scope: ScopePlan): Finding[] {
   const declared = evidence.plan.slots
     .filter(({ name, remove }) => !remove && slots.some((slot) => slot.name === name))
     .map(({ name }) => name);
-  const sync = scope.follows ? [] : examineSlotSync(evidence, scope, declared);
+  const sync = scope.replicatesFrom ? [] : examineSlotSync(evidence, scope, declared);
   const capacity = examineSlotCapacity(evidence, scope, primary, slots.length);
   // For the declared slots on the primary, `examineSlotSync` has already reported which standbys lack them, and why.
   return [...retention, ...sync, ...capacity, ...examineStandbyOnlySlots(evidence, scope, declared)];

@@ -42,7 +42,7 @@ export function linksOf(evidence: LinkEvidence, members: readonly MemberStatus[]
     const primary = membersOf(scope).find(leads)?.name;
     const standbys = membersOf(scope).filter((each) => !leads(each));
     const physical = primary ? standbys.map((each) => physicalLink(evidence, primary, each)) : [];
-    const source = scopes.find((each) => each !== scope && each.name === (scope.follows ?? logical?.publisher));
+    const source = scopes.find((each) => each !== scope && each.name === (scope.replicatesFrom ?? logical?.publisher));
     const from = source && membersOf(source).find(leads)?.name;
     if (!from) return physical;
     return [{ from, to: primary ?? scope.nodes[0]!, ...logicalState(evidence, scope, slots[from]) }, ...physical];
@@ -64,13 +64,13 @@ function physicalLink(evidence: LinkEvidence, primary: string, { name: to, lagSe
 function logicalState({ subscriptions }: LinkEvidence, scope: ScopePlan, slots: LogicalSlots[string]): LinkState {
   if (!slots) return unknownState;
   const used = slots.filter(({ name }) =>
-    scope.follows ? name.startsWith(upgradeSlotPrefix) : name === subscriptionName(scope.name),
+    scope.replicatesFrom ? name.startsWith(upgradeSlotPrefix) : name === subscriptionName(scope.name),
   );
   if (used.length === 0) return { result: "bad", label: "not subscribed" };
   const lags = used.flatMap(({ lagBytes }) => lagBytes ?? []);
   const lag = formatLag(lags.length === used.length ? Math.max(...lags) : null);
   if (!used.every(({ active }) => active)) return { result: "bad", label: "not streaming", lag };
-  if (!scope.follows) {
+  if (!scope.replicatesFrom) {
     // A worker that keeps failing is restarted at once, so its slot is active most of the time.
     const known = subscriptions && "subscribers" in subscriptions ? subscriptions.subscribers : [];
     const subscription = known.find(({ node }) => node === scope.name);

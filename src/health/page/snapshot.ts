@@ -39,7 +39,7 @@ const slotsQuery = {
 
 function readLogicalSlots(evidence: Evidence, connections: Connections): Promise<LogicalSlots> {
   const { plan } = evidence;
-  const sources = [plan.logical?.publisher, ...plan.scopes.map(({ follows }) => follows)];
+  const sources = [plan.logical?.publisher, ...plan.scopes.map(({ replicatesFrom }) => replicatesFrom)];
   const primaries = plan.scopes
     .filter(({ name }) => sources.includes(name))
     .flatMap((scope) => writableNodes(evidence, scope).map((name) => ({ name })));

@@ -18,7 +18,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import certificate
-from drained import drained_containers
+from drained_hosts import drained_containers
 from faults import SEVERITY, Config, Fault, FaultTimer, Scraped, container_faults, find_faults, health_of
 from files import read_text
 from host_reports import HostReports

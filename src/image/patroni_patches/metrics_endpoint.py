@@ -11,7 +11,7 @@ from typing import Any
 
 from archive_queue import dropped_metrics
 from bootstrap_election import declared_nodes
-from drained import drained_containers
+from drained_hosts import drained_containers
 from metrics import Metric, disk_metrics, render
 from metrics_history import MetricsHistory, summary
 from node_metrics import HOME, NODE_HELP, certificate_metrics, disk_usage_metrics, memory_metrics, package_metrics

@@ -10,7 +10,7 @@ from urllib.parse import urlparse
 
 import psycopg2
 from declared_hosts import UNDECLARED, is_declared
-from drained import drained_containers
+from drained_hosts import drained_containers
 from draining import still_primary
 from local_server import connect_local
 from monotonic_clock import clock

@@ -15,7 +15,7 @@ from typing import Any
 
 import certificate
 import site_rule as rule
-from drained import drained_containers
+from drained_hosts import drained_containers
 from patroni import psycopg
 from patroni.exceptions import PatroniException
 from site_lag import SiteLag

@@ -97,7 +97,7 @@ function findQuorumLoss(plan: ClusterPlan, { containers, arbiter }: State, loss:
 
 /** None if the scope's primary is on another host. Prefers a standby on the primary's site. */
 function findSuccessor(plan: ClusterPlan, state: State, scope: ScopePlan, { kind, hosts }: HostLoss): Judgement {
-  if (scope.follows && kind !== "removal") return { objection: "a major upgrade is under way" };
+  if (scope.replicatesFrom && kind !== "removal") return { objection: "a major upgrade is under way" };
   const primary = primaryOf(state, scope);
   if (!primary) return { objection: `${scope.name} has no primary that responds` };
   // The same edit may declare new nodes, and `up` removes a primary only after its switchover to one of the others.

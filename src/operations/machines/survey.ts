@@ -25,7 +25,7 @@ interface SurveyOptions {
   /** The hosts whose addresses are not known yet. */
   readonly unknown: readonly string[];
   /** What to do about a new machine that does not answer. With `leave`, a guard refuses it. */
-  readonly ifSilent: "wait" | "postpone" | "leave";
+  readonly onUnreachable: "wait" | "postpone" | "leave";
   say(line: string): void;
 }
 
@@ -34,7 +34,7 @@ export const surveyMachines = (plan: ClusterPlan, options: SurveyOptions): Promi
   Promise.all(allHosts(plan).map(async (host) => ({ host: host.name!, ...(await survey(plan, host, options)) })));
 
 async function survey(plan: ClusterPlan, host: HostSpec, options: SurveyOptions): Promise<Omit<Machine, "host">> {
-  const { resources, prefix, unknown, ifSilent, say } = options;
+  const { resources, prefix, unknown, onUnreachable, say } = options;
   const find = (base: string) => resources.find(({ urn }) => resourceNameOf(urn) === prefix + nameOnHost(base, host));
   const [hook, provider] = [find("machine"), find("host")];
   const undecided = { generation: undefined, isReplaced: provider !== undefined };
@@ -42,10 +42,10 @@ async function survey(plan: ClusterPlan, host: HostSpec, options: SurveyOptions)
   const recorded = hook?.inputs?.environment?.DOCKER_HOST ?? provider?.inputs?.host;
   const hasMoved = !recorded || splitHostKey(recorded).url !== splitHostKey(host.docker!).url;
   const isNew = hasMoved || hook?.pendingReplacement;
-  if (isNew && ifSilent === "wait") await awaitMachine(host, say);
+  if (isNew && onUnreachable === "wait") await awaitMachine(host, say);
   const engine = engineAt(host.docker);
   const same = { generation: Number(hook?.inputs?.triggers?.[0] ?? 0), isReplaced: false };
-  if (await findPingError(engine)) return isNew && ifSilent === "postpone" ? undecided : same;
+  if (await findPingError(engine)) return isNew && onUnreachable === "postpone" ? undecided : same;
   const volumes = (await engine.listVolumes({ filters: { label: [`${labels.stack}=${plan.stack}`] } })).Volumes ?? [];
   if (!hook || volumes.some(({ Name }) => Name === plan.configVolume)) return same;
   return { generation: same.generation + 1, isReplaced: hasMoved || volumes.length === 0 };

@@ -300,7 +300,7 @@ async function restoreScopes(run: RestoreRun, interrupted: AbortSignal): Promise
     interrupted.addEventListener("abort", () => job[Symbol.asyncDispose]());
     interrupted.throwIfAborted();
     if (as) {
-      await nextStepOrRefuse({ source, as, volumeJob }, node.keeps.volume);
+      await nextStepOrRefuse({ source, as, volumeJob }, node.volumeMount.volume);
       if (!local) await refuseExistingStanza(job.container, run.backups, scope.stanza, as);
     } else if (!takeOver) await refuseOtherWriter(run, job.container, volumeJob, stanza);
     await job.container.run(["sh", "-c", `cat > ${passwordsFile}`], await buildPasswordQuery(run, scope));

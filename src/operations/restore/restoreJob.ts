@@ -53,7 +53,7 @@ export async function startRestoreJob(restore: RestoreContext, node?: NodePlan):
   const mode = node === undefined ? "" : ":ro";
   // Data that is restored on another host than the node's needs only a scratch volume.
   const needsTransfer = node && isOnOtherHost(backups, node);
-  const dataVolume = needsTransfer ? undefined : node?.keeps.volume;
+  const dataVolume = needsTransfer ? undefined : node?.volumeMount.volume;
   const engine = engineOf(plan, s3 && node ? node.host : backups.host);
   if (!node) await engine.createVolume({ Name: volumeOf(stack, backups), Labels: stackLabels(stack) });
   else if (!needsTransfer) await provideDataVolume({ engine, stack: plan.stack, image }, node);
@@ -92,7 +92,7 @@ export async function startReceiverJob(restore: RestoreContext, node: NodePlan):
   const engine = engineOf(plan, node.host);
   await provideDataVolume({ engine, stack: plan.stack, image }, node);
   return JobContainer.start(
-    { stack: plan.stack, purpose: "home", image, volumes: { [mountPath]: node.keeps.volume } },
+    { stack: plan.stack, purpose: "home", image, volumes: { [mountPath]: node.volumeMount.volume } },
     engine,
   );
 }

@@ -66,10 +66,10 @@ async function onEachHost<T>(
       await provideDataVolume({ engine, stack: plan.stack, image }, node);
     const { Volumes } = await engine.listVolumes();
     const containersOnHost = plan.containers.filter((each) => each.host === host.name);
-    const mounts = containersOnHost.flatMap(({ name, role, keeps }) => {
-      const exists = keeps && Volumes.some(({ Name }) => Name === keeps.volume);
+    const mounts = containersOnHost.flatMap(({ name, role, volumeMount }) => {
+      const exists = volumeMount && Volumes.some(({ Name }) => Name === volumeMount.volume);
       if (!exists || role === "backup") return [];
-      return [[role === "node" ? `/volumes/${name}` : keeps.path, keeps.volume] as const];
+      return [[role === "node" ? `/volumes/${name}` : volumeMount.path, volumeMount.volume] as const];
     });
     const nodes = plan.nodes.filter(({ name }) => mounts.some(([path]) => path === `/volumes/${name}`));
     if (mounts.length === 0) return [];

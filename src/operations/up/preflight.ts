@@ -40,7 +40,10 @@ export interface PreflightResult extends GuardOutcome {
   readonly drift: readonly string[];
   /** Declared objects that are gone, and that `up` creates again only when data loss is allowed. */
   readonly lost?: readonly Finding[];
-  /** Drift and lost objects as the hooks' input FOUND. Without any, it keeps its recorded value, so that no hook runs again. */
+  /**
+   * A text that describes the drift and the lost objects. It is an input of Pulumi's hooks (the variable FOUND), so a new text makes
+   * them run again. Without drift, this is the text in Pulumi's state, and no hook runs.
+   */
   readonly driftSummary: string;
 }
 

@@ -89,7 +89,7 @@ export function declaredPhase(spec: ClusterSpec): Phase {
 export async function readPhase({ spec, plan }: Declared, readState = readStateOfPrimary): Promise<Phase> {
   const phase = declaredPhase(spec);
   if (phase.name === "idle") return phase;
-  for (const scope of plan.scopes.filter(({ follows }) => !follows)) {
+  for (const scope of plan.scopes.filter(({ replicatesFrom }) => !replicatesFrom)) {
     // Closed: the stack file is not switched yet. `since`: the file is switched, but replication is not reversed yet.
     const { entrance, since } = await readState(plan, scope);
     if (entrance === "closed" || since) return { ...phase, name: "cutoverInterrupted" };

@@ -35,7 +35,7 @@ export async function withPairs<T>(plan: ClusterPlan, work: (pairs: readonly Pai
 
 /** Deletes the etcd keys of the new nodes' scopes before those nodes start: an earlier attempt may have used the same scope names. */
 export async function clearPatroniState(plan: ClusterPlan): Promise<void> {
-  const scopes = plan.scopes.filter(({ follows }) => follows);
+  const scopes = plan.scopes.filter(({ replicatesFrom }) => replicatesFrom);
   const arbiter = containerOf(plan, containersWithRole(plan, "arbiter")[0]!.name);
   for (const { name } of scopes) await arbiter.run([...etcdctl, "del", "--prefix", `/service/${name}/`]);
 }

@@ -128,7 +128,7 @@ async function cutOver({ stack, allowDataLoss = false, allowLockout }: UpgradeOp
     if (other! > current) await refuseHostsWithOldFiles(plan, "the addresses of the new nodes");
     await refuseUnknownRoutes(
       plan,
-      plan.scopes.flatMap(({ follows, nodes }) => (follows ? nodes : [])),
+      plan.scopes.flatMap(({ replicatesFrom, nodes }) => (replicatesFrom ? nodes : [])),
     );
   }
   const [outcome] = await Promise.allSettled([
@@ -168,7 +168,7 @@ async function completeCutover(stack: string): Promise<number> {
 /** Removes the nodes that serve no clients; they need not be running. Their volumes and backups are kept. */
 async function removeNodes(stack: string): Promise<number> {
   const { plan, text, other } = readStack(stack);
-  const scopes = plan.scopes.filter(({ follows }) => follows);
+  const scopes = plan.scopes.filter(({ replicatesFrom }) => replicatesFrom);
   const nodes = scopes.flatMap((scope) => scope.nodes);
   writeStack(stack, withoutOtherVersionNodes(stack, text), `removed ${nodes.join(", ")}`);
   const exitCode = await applyStackFile(stack);

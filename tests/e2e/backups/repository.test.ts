@@ -70,7 +70,9 @@ test("the machine is reverted to a snapshot, but not the repository: only an ope
   await cluster.sql(await cluster.primary(), "create table sales (row text)", "app");
   const { containers } = cluster.plan;
   const all = containers.map(({ name }) => cluster.container(name));
-  const disks = containers.flatMap(({ role, keeps }) => (keeps && role !== "backup" ? [keeps.volume] : []));
+  const disks = containers.flatMap(({ role, volumeMount }) =>
+    volumeMount && role !== "backup" ? [volumeMount.volume] : [],
+  );
   const image = (await all[0]!.inspect())!.Image;
   const volumes = Object.fromEntries(disks.map((volume) => [`/disks/${volume}`, volume]));
   const jobOptions = { stack: cluster.name, purpose: "test", image, volumes, scratch: "/snapshot", chown: true };

@@ -65,7 +65,7 @@ test("a subscriber whose data is gone is recreated", async () => {
   await stack.cluster.up();
   const {
     container,
-    keeps: { volume },
+    volumeMount: { volume },
   } = stack.cluster.plan.nodes.find(({ name }) => name === "pg-2")!;
   await new Container(container).handle.remove({ force: true });
   await new Docker().getVolume(volume).remove();

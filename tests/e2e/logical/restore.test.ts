@@ -33,7 +33,7 @@ test("in mode logical, publisher and subscribers are restored to the same point,
   await cluster.run("backup");
   await cluster.shell("backup", `rm -r ${repository}/backup/*pg-3 ${repository}/archive/*pg-3`);
   await cluster.run("destroy", "--yes");
-  const volumes = cluster.plan.nodes.map(({ keeps: { volume } }) => new Docker().getVolume(volume));
+  const volumes = cluster.plan.nodes.map(({ volumeMount: { volume } }) => new Docker().getVolume(volume));
   await Promise.all(volumes.map((volume) => volume.remove()));
   await cluster.run("restore", "--in-place", "--yes");
   for (const name of [...subscribers, "pg-4"]) expect(await rowsOn(name, "users")).toBe(101);

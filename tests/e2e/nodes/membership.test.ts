@@ -54,7 +54,9 @@ test("`up` on kept volumes has the same data, and the stalest node is never prom
   await cluster.container(stale.name).handle.stop();
   await cluster.sql(primary, "insert into kept select generate_series(2, 1000)", "app");
   await cluster.run("destroy", "--yes");
-  expect(await new Docker().getVolume(stale.keeps.volume).inspect()).toMatchObject({ Name: stale.keeps.volume });
+  expect(await new Docker().getVolume(stale.volumeMount.volume).inspect()).toMatchObject({
+    Name: stale.volumeMount.volume,
+  });
   await cluster.up();
   for (const { name } of cluster.plan.nodes) {
     expect(await cluster.sql(name, "select count(*)::int as rows from kept", "app")).toEqual([{ rows: 1000 }]);

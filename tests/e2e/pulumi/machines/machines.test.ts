@@ -88,14 +88,14 @@ test("a machine that is not ready postpones a preview's checks, and ends an upda
   const { config } = parse(await run(`cat .postgres-cluster/${name}-db/declared.yaml`));
   const [{ docker, hostKey }, other] = config["postgres-cluster:hosts"];
   const say = vi.fn();
-  const survey = (host: object, ifSilent: "wait" | "postpone" = "wait") => {
+  const survey = (host: object, onUnreachable: "wait" | "postpone" = "wait") => {
     const config = {
       mode: "async",
       hosts: [{ name: "a", site: "x", address: "10.92.0.9", ...host }],
       nodes: [{ name: "pg", host: "a" }],
     };
     const plan = planCluster(validateSpec({ stack: name, config, secure: [] }));
-    return surveyMachines(plan, { resources: [], prefix: "", unknown: [], ifSilent, say });
+    return surveyMachines(plan, { resources: [], prefix: "", unknown: [], onUnreachable, say });
   };
   await expect(survey({ docker })).rejects.toThrow("Set its `hostKey`");
   await expect(survey({ docker, hostKey: other.hostKey })).rejects.toThrow("within 2 s: it presents another key");
