@@ -1,4 +1,4 @@
-# Publishes the package for a tag such as v0.2.0: as an asset of the GitHub release, and to npm if the repository variable
+# Publishes the package for a tag such as v1.0.0: with its SBOM as assets of the GitHub release, and to npm if the repository variable
 # PUBLISH_TO_NPM is "true". The package must exist on npm, with this workflow as a trusted publisher that is allowed to
 # `npm publish`, and not only to stage. No token is used. The nightly tests must have passed on the tagged commit.
 name: Release
@@ -40,10 +40,11 @@ jobs:
       - run: npm run check
       # npm accepts a provenance statement only for a package that names its repository.
       - run: npm pkg set "repository.url=git+$GITHUB_SERVER_URL/$GITHUB_REPOSITORY.git" && npm pack
+      - run: npm sbom --sbom-format cyclonedx --omit dev > "postgres-cluster-${GITHUB_REF_NAME#v}.cdx.json"
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
           name: package
-          path: postgres-cluster-*.tgz
+          path: postgres-cluster-*
   github:
     needs: pack
     runs-on: ubuntu-24.04
@@ -54,8 +55,9 @@ jobs:
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
           name: package
-      - run: gh release create "$GITHUB_REF_NAME" ./postgres-cluster-*.tgz --repo "$GITHUB_REPOSITORY" --verify-tag --generate-notes
+      - run: gh release create "$GITHUB_REF_NAME" ./postgres-cluster-* --repo "$GITHUB_REPOSITORY" --verify-tag --generate-notes --prerelease="$IS_CANDIDATE"
         env:
+          IS_CANDIDATE: ${{ contains(github.ref_name, '-') }}
           GH_TOKEN: ${{ github.token }}
   # A job of its own, so that it can be rerun after the GitHub release exists.
   npm:
@@ -73,4 +75,6 @@ jobs:
         with:
           node-version: 24
       # npm adds the provenance by itself where it can, which excludes a private repository.
-      - run: npm publish ./postgres-cluster-*.tgz --access public
+      - run: npm publish ./postgres-cluster-*.tgz --access public --tag "$NPM_TAG"
+        env:
+          NPM_TAG: ${{ contains(github.ref_name, '-') && 'next' || 'latest' }}

@@ -1,4 +1,5 @@
 import { Command, CommanderError } from "commander";
+import packageJson from "../../package.json" with { type: "json" };
 import { describeError } from "../docker/describeError.ts";
 import { commandLine } from "../util/commandLine.ts";
 import { writeStderr } from "../util/output.ts";
@@ -17,6 +18,7 @@ export async function main(args: readonly string[]): Promise<number> {
   const program = new Command("postgres-cluster")
     .usage(`VERB [options]   as: ${commandLine("VERB")} [options]`)
     .description("Deploy, verify and operate a replicated PostgreSQL cluster on Docker.")
+    .version(packageJson.version, "--version", "print the version of postgres-cluster")
     .exitOverride()
     .helpCommand(false)
     .showHelpAfterError("(more with --help)");

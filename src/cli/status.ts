@@ -1,3 +1,4 @@
+import packageJson from "../../package.json" with { type: "json" };
 import { formatEndpoints } from "../cluster/proxy/connectionString.ts";
 import { probeAnyEndpoint } from "../cluster/proxy/endpointProbe.ts";
 import { findPingError } from "../docker/clusterContainers.ts";
@@ -50,7 +51,7 @@ async function readCurrentStatus(plan: ClusterPlan): Promise<Status> {
 /** A cluster may keep running while its Docker Engine is down. The only check left is whether clients can reach the primary. */
 async function statusWithoutEngine(plan: ClusterPlan, engineError: string): Promise<Status> {
   const { stack, mode, publishAddress, port } = plan;
-  const common = { stack, mode, members: [], backups: [], recovery: recoveryUnknown };
+  const common = { stack, mode, version: packageJson.version, members: [], backups: [], recovery: recoveryUnknown };
   const isLocalEngine = !process.env.DOCKER_HOST || process.env.DOCKER_HOST.startsWith("unix:");
   // If the Engine is remote, a loopback port on this machine may belong to another cluster.
   const canProbe =

@@ -1,3 +1,4 @@
+import packageJson from "../../package.json" with { type: "json" };
 import { examineValidity } from "../cluster/pki/validity.ts";
 import { formatEndpoints } from "../cluster/proxy/connectionString.ts";
 import { type EndpointState, firstReachable, probeEndpoints } from "../cluster/proxy/endpointProbe.ts";
@@ -30,6 +31,8 @@ import { formatLag, renderRemedies } from "./report.ts";
 export interface Status extends Impact {
   readonly stack: string;
   readonly mode: string;
+  /** Of this command, which may be newer than the one that ran the last `up`. */
+  readonly version: string;
   /** `down`: clients cannot write. `degraded`: they can, but a check has failed or has no evidence. */
   readonly health: "healthy" | "degraded" | "down";
   /** Why clients cannot write. */
@@ -111,7 +114,18 @@ async function readOnce(declared: ClusterPlan, connections: Connections, package
   });
   const impact = describeImpact(evidence, findings, down);
   if (!plan.backups) backups.push("backup: no backups are taken: they are turned off");
-  const status: Status = { stack: plan.stack, mode: plan.mode, health, ...impact, down, faults, members, backups };
+  const { stack, mode } = plan;
+  const status: Status = {
+    stack,
+    mode,
+    version: packageJson.version,
+    health,
+    ...impact,
+    down,
+    faults,
+    members,
+    backups,
+  };
   return { status, evidence };
 }
 
@@ -187,7 +201,9 @@ function memberStatus(evidence: Evidence, name: string): MemberStatus {
   };
 }
 
-export function renderStatus({ stack, mode, health, clients, recovery, faults, members, backups }: Status): string {
+export function renderStatus(status: Status): string {
+  const { stack, mode, version, health, clients, recovery, faults, members } = status;
+  const summary = [...status.backups, `version: postgres-cluster ${version}`];
   const now = Date.now();
   const hasHosts = members.some(({ host }) => host);
   const table = textTable(
@@ -206,7 +222,7 @@ export function renderStatus({ stack, mode, health, clients, recovery, faults, m
   );
   const headline = `${stack} (${mode}): ${health}`;
   const indent = (lines: readonly string[]) => lines.map((line) => `  ${line}`);
-  if (health === "healthy") return [table, headline, ...indent(backups), ...renderRemedies(faults)].join("\n");
-  const details = members.length > 0 ? ["", table, ...indent(backups)] : [];
+  if (health === "healthy") return [table, headline, ...indent(summary), ...renderRemedies(faults)].join("\n");
+  const details = members.length > 0 ? ["", table, ...indent(summary)] : [];
   return [headline, ...indent([clients, recovery]), ...renderRemedies(faults), ...details].join("\n");
 }

@@ -43,6 +43,7 @@ export function exampleSnapshot(stack: string): Snapshot {
     status: {
       stack,
       mode: plan.mode,
+      version: "1.0.0",
       health: "healthy",
       clients: "Clients can read and write",
       recovery: "Backups work",
