@@ -10,7 +10,7 @@ const testSelection = `
 Choosing tests:
   --all               all tests
   --shard K/N         the Kth of N equally long parts of the tests on containers
-  --changed [COMMIT]  the tests of features whose source differs from COMMIT (default: HEAD)
+  --changed [COMMIT]  the tests of features whose source or its imports differ from COMMIT (default: HEAD)
   --record            record each file's duration, which is used to balance the shards`;
 
 /** Adds fault drills, load generation and `env`; in a clone of this repository, also the commands for its development. */

@@ -58,11 +58,11 @@ test("after plain `pulumi up`, the command that `up` prints adopts the cluster w
   expect([await cluster.connectionString(), readCa(), await readStarts()]).toEqual(before);
   expect(await cluster.pulumi("config", "get", "backupPassphrase")).toBe(`${passphrase}\n`);
   await cluster.pulumi("preview", "--expect-no-changes");
-  expect(
-    await cluster.paste(
-      `grep -rlE 'BEGIN (EC )?PRIVATE KEY|${passphrase}' .pulumi-state .postgres-cluster configs || true`,
-    ),
-  ).toBe("");
+  // grep exits with 1 if it has read every file and found nothing, and with 2 after an error.
+  const search = (pattern: string) =>
+    cluster.paste(`grep -rlE '${pattern}' .pulumi-state .postgres-cluster configs || [ $? = 1 ]`);
+  expect(await search("BEGIN CERTIFICATE")).toMatch(/\.pulumi-state\/.*\.postgres-cluster\//s);
+  expect(await search(`BEGIN (EC )?PRIVATE KEY|${passphrase}`)).toBe("");
 });
 
 test("the first checkout cannot undo the second one's edit unnoticed", async () => {

@@ -119,9 +119,10 @@ test.each([
     }
   };
   const [{ stderr }] = await Promise.all([cluster.run("switchover", "--to", to), resumeAfterPromotion()]);
-  // The standby must be disconnected before the shutdown. Between sites, wal_sender_timeout is 10 s, and may precede the command.
+  // The standby must be disconnected before the shutdown: by the command, or by wal_sender_timeout, which is 10 s between sites.
   const log = await cluster.container(`pg-${primary}`).logSince(stalledAt);
-  const timedOutFirst = new RegExp(`/${stalled} LOG: .*replication timeout[^]*received fast shutdown request`);
-  if (isAcrossSites || !timedOutFirst.test(log)) expect(stderr).toContain(`${stalled} accepts no WAL`);
+  const reason = stderr.includes(`${stalled} accepts no WAL`) ? "due to administrator command" : "replication timeout";
+  expect(log).toMatch(new RegExp(`/${stalled} (LOG|FATAL): .*${reason}[^]*received fast shutdown request`));
+  if (isAcrossSites) expect(stderr).toContain(`${stalled} accepts no WAL`);
   expect(`pg-${await sites.awaitReplication()}`).toBe(to);
 });

@@ -49,9 +49,15 @@ describe("--changed", () => {
     ["src/model/clusterPlan.ts", "d", true],
     ["docs/how-to/logical-replication.md", "", false],
   ])("%s selects '%s'", (file, letters, isShared) => {
-    const { selected, shared } = selectByChanges([file], tests);
+    const { selected, shared } = selectByChanges([file], tests, new Map());
     expect(selected.map((each) => each.at(-".test.ts".length - 1)).join("")).toBe(letters);
     expect(shared).toEqual(isShared ? [file] : []);
+  });
+
+  test("selects the tests of a feature that imports a changed file of another", () => {
+    const { selected } = selectByChanges(["src/features/upgrade/sides.ts"], containerTests());
+    expect(selected).toContain("tests/e2e/copies/masking.test.ts");
+    expect(selected).not.toContain("tests/e2e/patroni/behave.test.ts");
   });
 
   test("knows each folder of tests/e2e, and only source that exists", () => {
