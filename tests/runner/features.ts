@@ -38,7 +38,13 @@ export const features: Readonly<Record<string, readonly string[]>> = {
   hosts: [...elections, ...src("model/addresses.ts", "docker/{engine,ssh}.ts", "pulumi/unreachableHosts.ts")],
   image: src("image/**"),
   import: src("operations/import/**", "replication/**", "cli/import.ts"),
-  install: [...src("toolchain/**", "cli/init.ts"), "package*.json", "examples/**", "README.md", "docs/tutorial.md"],
+  install: [
+    ...src("toolchain/**", "cli/init.ts"),
+    "package*.json",
+    "examples/**",
+    "README.md",
+    "docs/{tutorial,production}.md",
+  ],
   logical: src("features/logical/**", "replication/**"),
   maintenance: [
     ...src(

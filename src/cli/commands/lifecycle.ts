@@ -61,7 +61,7 @@ export function addDeployCommands({ program, verb, pulumiVerb, done }: Cli): voi
 export function addMaintenanceCommands({ stackVerb, pulumiVerb, done, onCluster }: Cli): void {
   stackVerb(
     "switchover",
-    "Make another node the primary. Writes pause for less than a second. Refuses if data would be lost, and lists it.",
+    "Make another node the primary. Writes pause for about a second. Refuses if data would be lost, and lists it.",
     "0 done, and every standby replicates; 1 an error, or refused.",
   )
     .option("--to <node>", "the node to promote (default: the healthiest standby)")

@@ -146,6 +146,8 @@ export interface BackupsSpec extends Omit<Values<typeof keys.backups.keys>, "ena
   readonly second?: Pick<BackupsSpec, "repository" | "host" | "days" | "monthly">;
   /** Whether the secret `backupPassphrase` is set. */
   readonly encrypted: boolean;
+  /** Set if the stack file has `hosts`, but does not choose one for the backups. */
+  readonly isHostDefault?: true;
 }
 
 /** `secure`: the names of the secrets that are set. */
@@ -190,7 +192,8 @@ export function read(
   const test = given.get("restoreTest") !== undefined && {
     restoreTest: readRestoreTest(given.section("restoreTest"), hosts),
   };
-  return enabled ? { backups: { ...first, encrypted, ...schedule, ...test, ...other } } : {};
+  const origin = host !== undefined && given.get("host") === undefined && { isHostDefault: true as const };
+  return enabled ? { backups: { ...first, ...origin, encrypted, ...schedule, ...test, ...other } } : {};
 }
 
 export const locationOf = ({ repository: { folder, s3 } }: Pick<BackupsSpec, "repository">): string =>

@@ -14,8 +14,19 @@ import { readBackups } from "./readBackups.ts";
 export const pendingRestoreMarker = "# To be restored: ";
 
 export const backupGuards: Guards = {
-  target: [{ subject: "whether a restore is unfinished", check: checkPendingRestore }],
+  target: [
+    { subject: "whether a restore is unfinished", check: checkPendingRestore },
+    { subject: "which host has the backups", check: warnOfDefaultHost },
+  ],
 };
+
+/** A host without a node is often a small one, which is only meant to vote in etcd. */
+function warnOfDefaultHost({ spec: { backups, nodes } }: TargetContext): Verdict {
+  if (!backups?.isHostDefault || nodes.some(({ host }) => host === backups.host)) return pass();
+  return pass([
+    `The backup container is on host ${backups.host}, because that is the last of \`hosts\`. This host has no node, but needs the disk and the memory to restore the database after each backup. To choose a host, or to confirm this one, set \`backups.host\`.`,
+  ]);
+}
 
 /** Refuses a stack that is still waiting for its restore, because `up` would create an empty database. */
 async function checkPendingRestore({ plan: { stack } }: TargetContext): Promise<Verdict> {
