@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import { Command, type Option } from "commander";
+import { Command } from "commander";
 import * as v from "valibot";
 import { expect, test } from "vitest";
 import { stringify } from "yaml";
@@ -130,32 +130,13 @@ function readHelpFooter(command: Command): string {
   return help.slice(command.helpInformation().length);
 }
 
-function renderOption({ flags, description, defaultValue, mandatory }: Option): string {
-  const suffix = mandatory ? " (required)" : defaultValue === undefined ? "" : ` (default: \`${defaultValue}\`)`;
-  return `| \`${flags}\` | ${description}${suffix} |`;
-}
-
+/** The page has a synopsis and the exit codes. `--help` explains each option. */
 function renderCommand(command: Command): string {
-  // The page explains the usual `--stack` once.
-  const stackOption = command.options.find(({ long, description }) => long === "--stack" && description.endsWith("(required)"));
-  const options = command.options.filter((option) => option !== stackOption);
-  const rows = [
-    ...command.registeredArguments.map((argument) => `| \`${argument.name()}\` | ${argument.description} |`),
-    ...options.map(renderOption),
-  ];
-  const [exitCodes, ...notes] = readHelpFooter(command).trim().split("\n");
-  const note = notes.join("\n").trim();
-  const usage = options.length > 0 || note ? command.usage() : "";
-  const args = [stackOption && "--stack NAME", usage].filter(Boolean).join(" ");
-  return [
-    wrap(command.description()),
-    `\`\`\`sh\nnpm run ${command.name()}${args && ` -- ${args}`}\n\`\`\``,
-    rows.length > 0 && ["| Option | Description |", "|---|---|", ...rows].join("\n"),
-    note.includes("\n") ? `\`\`\`text\n${note}\n\`\`\`` : note.replace(/npm run .*|pulumi \w+ --help/, "`$&`"),
-    wrap(exitCodes!),
-  ]
-    .filter(Boolean)
-    .join("\n\n");
+  const names = command.registeredArguments.map((each) => (each.required ? `<${each.name()}>` : `[${each.name()}]`));
+  const options = command.options.filter(({ long }) => long !== "--stack").map(({ long }) => long);
+  const accepted = [...names, ...options].map((each) => `\`${each}\``).join(", ");
+  const [exitCodes] = readHelpFooter(command).trim().split("\n");
+  return [command.description(), accepted && `Takes ${accepted}.`, exitCodes].filter(Boolean).map((each) => wrap(each!)).join("\n\n");
 }
 
 test("docs/reference/commands.md", async () => {
