@@ -14,13 +14,13 @@ export class MockEngine implements AsyncDisposable {
   readonly asked: string[] = [];
   private readonly server: Server;
 
-  private constructor(answers: Answers) {
+  private constructor(answers: Answers, otherwise: Answers[string]) {
     const own = { "GET /_ping": {}, "GET /version": { Version: "x", ApiVersion: "1.41" } };
     const all: Answers = { ...own, ...answers };
     this.server = createServer((request, response) => {
       const asked = `${request.method} ${request.url?.replace(/\?.*/, "")}`;
       this.asked.push(asked);
-      const found = all[asked] ?? [404, { message: "No such object" }];
+      const found = all[asked] ?? otherwise;
       const [status, body] = Array.isArray(found) ? found : [200, found];
       request.resume();
       response.writeHead(status, { "content-type": "application/json" });
@@ -28,8 +28,12 @@ export class MockEngine implements AsyncDisposable {
     });
   }
 
-  static async start(answers: Answers): Promise<MockEngine> {
-    const engine = new MockEngine(answers);
+  /** `otherwise`: the response to every other request. */
+  static async start(
+    answers: Answers,
+    otherwise: Answers[string] = [404, { message: "No such object" }],
+  ): Promise<MockEngine> {
+    const engine = new MockEngine(answers, otherwise);
     engine.server.listen(join(engine.folder, "docker.sock"));
     await once(engine.server, "listening");
     return engine;
