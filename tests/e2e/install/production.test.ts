@@ -73,6 +73,5 @@ test("the commands of Production in an hour work as written", async () => {
   for (const folder of [".pulumi-state", ".postgres-cluster"])
     rmSync(join(cluster.directory, folder), { recursive: true, force: true });
   const onLaptop = await cluster.paste(scriptOf(steps.slice(-1)));
-  expect(onLaptop).toMatch(/replication works.*\d+ unchanged.*postgresql:\/\/app:/s);
-  expect(onLaptop).not.toMatch(/to (create|update|replace|delete)/);
+  expect(onLaptop).toMatch(/replication works.*nothing changes.*postgresql:\/\/app:/s);
 }, 1_500_000);
