@@ -95,7 +95,7 @@ export const disasterBenchmark: Benchmark = {
           measureSeconds(() => cluster.run("restore", "--in-place", "--take-over")),
         ]);
         await cluster.run("backup");
-        return { "npm run restore": seconds, "npm run restore, until it has verified the cluster": verified };
+        return { "npm run restore": seconds, "npm run restore, until verified": verified };
       },
     ];
   },
