@@ -23,7 +23,9 @@ function selection({ all, shard, changed }: Options): readonly string[] | undefi
   if (changed !== undefined) {
     const { selected, shared } = selectByChanges(changedSince(changed), files);
     if (shared.length > 0)
-      say(`Changed, and shared by all features: ${shared.join(", ")}. These select the smoke tests, and the features that import them.`);
+      say(
+        `Changed, and shared by all features: ${shared.join(", ")}. These select the smoke tests, and the features that import them.`,
+      );
     files = selected;
   }
   if (shard !== undefined) files = shardsOf(files, readDurations(), shard.count)[shard.number - 1]!;
