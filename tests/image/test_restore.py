@@ -42,7 +42,7 @@ class Case(unittest.TestCase):
                 ("require_reachable", "read_conflict", "read_log", "last_replayed_time", "invalid_databases"),
                 lambda *_: None,
             ),
-            "info": lambda _: {"backup": BACKUPS},
+            "info": lambda _: {"backup": BACKUPS, "monthly": []},
             "Archive": lambda _: self.archive,
             "restore": self.pgbackrest,
             "last_replayed_position": self.replayed,
@@ -130,9 +130,8 @@ class Search(unittest.TestCase):
 
     def setUp(self) -> None:
         files = {f"17-1/{file_name(1, number)}-hash.zst": {"time": number} for number in range(1, 201)}
-        self.enterContext(
-            mock.patch.multiple(archived_wal, raw_info=str, archived_files=lambda _: files, execute=self.dump, CORES=2)
-        )
+        replaced = {"raw_info": lambda _: {"backup": [], "monthly": []}, "archived_files": lambda _: files}
+        self.enterContext(mock.patch.multiple(archived_wal, **replaced, execute=self.dump, CORES=2))
         self.archive = self.enterContext(archived_wal.Archive("shop"))
         self.read = self.enterContext(mock.patch.object(self.archive, "read"))
         self.read.side_effect = lambda _path, _command, into: open(into, "w").close()
