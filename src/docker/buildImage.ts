@@ -77,7 +77,8 @@ export async function buildImage(
   const onProgress = ({ stream = "", error }: { stream?: string; error?: string }) => {
     failed ||= error !== undefined;
     const text = error ?? stream.split("\n").map(decodeBuildLine).join("\n");
-    for (const line of text.split("\n").filter((each) => each.trim() !== "")) {
+    // dpkg ends its lines with a carriage return.
+    for (const line of text.split(/[\r\n]/).filter((each) => each.trim() !== "")) {
       output.push(line);
       if (!isStep(line) && Date.now() - lastShownAt < progressIntervalMs) continue;
       lastShownAt = Date.now();
