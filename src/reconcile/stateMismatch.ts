@@ -113,7 +113,8 @@ export async function checkStaleState(context: TargetContext): Promise<Verdict> 
       `Pulumi's state is older than ${stack}: it may be an outdated copy, or another tool has recreated containers. Nothing was changed. The state lacks:`,
       ...risks.map((risk) => `  ${risk}`),
       "The newest state is where the last `up` ran: run `pulumi stack export --file FILE` there, and `pulumi stack import --file FILE` here.",
-      `If there is no newer state: ${commandToAcceptLoss(context)}`,
+      adoptAdvice(stack),
+      `As a last resort, recreate what the state lacks: ${commandToAcceptLoss(context)}`,
     ].join("\n"),
   );
 }

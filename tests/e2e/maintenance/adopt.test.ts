@@ -76,6 +76,20 @@ test("a stopped cluster is adopted twice, and then starts with `up`", async () =
   await cluster.pulumi("preview", "--expect-no-changes");
 });
 
+test("the refusal of an outdated state names `adopt`, which brings back the current passwords", async () => {
+  const outdated = inCheckout("outdated.json");
+  await cluster.pulumi("stack", "export", "--file", outdated);
+  cluster.configure({ rotation: { passwords: 2 } });
+  await cluster.up();
+  const current = await cluster.connectionString();
+  await cluster.pulumi("stack", "import", "--file", outdated);
+  const { stderr } = await cluster.try("up", "--yes");
+  expect(stderr).toContain("Pulumi's state is older");
+  await cluster.paste(/npm run adopt .*/.exec(stderr)![0]);
+  await cluster.up();
+  expect(await cluster.connectionString()).toBe(current);
+});
+
 test("a stack that records no secrets provider, as a new one on Pulumi Cloud, is adopted with its secrets encrypted", async () => {
   const [file] = globSync(inCheckout(`.pulumi-state/.pulumi/stacks/*/${cluster.name}.json`));
   const { checkpoint, ...state } = JSON.parse(readFileSync(file!, "utf8"));
