@@ -69,7 +69,12 @@ export const disasterBenchmark: Benchmark = {
     const upSeconds = (performance.now() - started) / 1000;
     await fill(cluster);
     await cluster.run("backup", "--full");
-    const commit = async () => cluster.sql(await cluster.primary(), "create table first (); drop table first", "app");
+    const timeUntilSuccess = (sql: string) => {
+      const attempt = async () => cluster.sql(await cluster.primary(), sql, "app");
+      const onTimeout = () => new Error(`the restored cluster does not run: ${sql}`);
+      const options = { timeout: 900_000, interval: 1000, onTimeout };
+      return measureSeconds(() => until(() => attempt().catch(() => undefined), options));
+    };
     return [
       async () => ({ [manualSteps]: upSeconds + (await timeRestore(cluster, manualRestore)) }),
       async () => {
@@ -80,22 +85,17 @@ export const disasterBenchmark: Benchmark = {
           await hosts.boot(host);
         }
         rmSync(join(cluster.directory, ".pulumi-state"), { recursive: true });
-        const onTimeout = () => new Error("the restored cluster does not commit");
-        const [seconds, verified] = await Promise.all([
-          measureSeconds(() =>
-            until(
-              () =>
-                commit().then(
-                  () => true,
-                  () => undefined,
-                ),
-              { timeout: 900_000, interval: 1000, onTimeout },
-            ),
-          ),
+        const [readable, seconds, verified] = await Promise.all([
+          timeUntilSuccess("select 1"),
+          timeUntilSuccess("create table first (); drop table first"),
           measureSeconds(() => cluster.run("restore", "--in-place", "--take-over")),
         ]);
         await cluster.run("backup");
-        return { "npm run restore": seconds, "npm run restore, until verified": verified };
+        return {
+          "npm run restore, until the first query": readable,
+          "npm run restore": seconds,
+          "npm run restore, until verified": verified,
+        };
       },
     ];
   },
