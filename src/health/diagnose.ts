@@ -71,6 +71,9 @@ function withDependencies({ nodes }: Pick<ClusterPlan, "nodes">, finding: Findin
   const own = names.flatMap(reaching);
   const scopes = nodes.filter(({ name }) => names.includes(name)).map(({ scope }) => scope);
   const peers = nodes.filter(({ scope }) => scopes.includes(scope)).map(({ name }) => name);
+  // No outage explains that files were deleted.
+  if (finding.code === "vanished")
+    return breaking(finding, finding.check === "backup" ? "repository" : "second repository");
   switch (finding.check) {
     case "sentinel":
     case "succession":

@@ -23,7 +23,7 @@ export function examineLoss(
     ];
   }
   const loss = describeLoss(state, plan.stack, service);
-  return loss ? [(isForUp ? note : fail)("backup", loss.detail, loss.remedy, label)] : [];
+  return loss ? [{ ...(isForUp ? note : fail)("backup", loss.detail, loss.remedy, label), code: "vanished" }] : [];
 }
 
 export function describeLoss({ lost, protection }: ScopeBackups, stack: string, service: BackupService) {

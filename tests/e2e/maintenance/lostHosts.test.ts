@@ -59,6 +59,9 @@ test("without the backup container's host, WAL is archived, backups are taken, a
   // The standby notices by itself that a new backup is needed.
   const readWindow = async () => (await readBackups(cluster.plan))[0]!.restorableSince ?? 0;
   await expect.poll(readWindow, { ...eventually, interval: 3000 }).toBeGreaterThan(lostAt);
+  const { stdout } = await cluster.try("status");
+  expect(stdout).toMatch(/^FAIL backup: backups or WAL have vanished/m);
+  await cluster.paste(/To accept the loss: (.*)/.exec(stdout)![1]!);
   expect((await cluster.try("status")).stdout).toContain("Backups work");
   const metrics = "curl -sk --cert /etc/postgres-cluster/tls/node.pem https://localhost:8010/metrics";
   expect(await cluster.shell("backup-standby", metrics)).toContain("backup_late_seconds");

@@ -1,5 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import { examineLoss } from "../../../src/features/backups/losses.ts";
+import type { ScopeBackups } from "../../../src/features/backups/readBackups.ts";
 import { examine } from "../../../src/health/checks/examine.ts";
 import { diagnose } from "../../../src/health/diagnose.ts";
 import { describeImpact, reasonsDown } from "../../../src/health/impact.ts";
@@ -32,6 +34,13 @@ test("the cause of an outage comes first, with one remedy, and its consequences 
     "     Runbook: docs/runbooks/checks.md#container",
     "FAIL access: pg-1: superusers that can log in over the network: boss",
   ]);
+});
+
+test("vanished backups keep their own remedy while the backup container is down", () => {
+  const state = { lost: { periods: [{ from: 0, to: 60_000 }], intactAt: 60_000 } } as ScopeBackups;
+  const stopped = breaking(fail("container", "the container is stopped", "start it", "backup"), "container backup");
+  const findings = diagnose(plan, [stopped, ...examineLoss(state, healthy, plan.backups!)]);
+  expect(renderRemedies(findings).join("\n")).toMatch(/^FAIL backup: .* vanished .*\n.*--accept-loss/m);
 });
 
 test("a manual failover is still offered when the missing primary is only a consequence", () => {
