@@ -64,8 +64,9 @@ const status = async (): Promise<Status> => JSON.parse((await cluster.try("statu
 
 test("each expression of each alert and panel has a value", { timeout: 120_000 }, async () => {
   // This cluster has no pooler, second site or `serverCertificate`: the tests of those features cover their metrics.
+  // The metrics of a loss exist only after one, which the tests in `backups` cause.
   const sides = rules
-    .filter(({ alert }) => !/^Postgres(PoolWaits|Site|ServerCertificate)/.test(alert))
+    .filter(({ alert }) => !/^Postgres(PoolWaits|Site|ServerCertificate|WalDropped|BackupsLost)/.test(alert))
     .map(({ alert, expr }) => [alert, expr.replace(/ [<>] \S+$/, "")] as const);
   const missing = async () => {
     const found = await Promise.all(
@@ -114,6 +115,8 @@ const simulated: Readonly<Record<string, readonly [series: string, bad: number, 
   PostgresTwoPrimaries: ['patroni_primary{cluster="c", scope="c", instance="INSTANCE"}', 1, 0],
   PostgresArchiveGap: ["postgres_cluster_archive_gap", 1, 0],
   PostgresArchiveQueueFills: ["postgres_cluster_archive_queue_ratio", 0.6, 0],
+  PostgresWalDropped: ["postgres_cluster_archive_dropped_files", 3, 0],
+  PostgresBackupsLost: ["postgres_cluster_backup_lost", 1, 0],
   PostgresBackupFails: ["postgres_cluster_backup_failures", 3, 0],
   PostgresBackupLate: ["postgres_cluster_backup_late_seconds", 8000, 0],
   PostgresBackupUnproven: ["postgres_cluster_backup_unproven_seconds", 700_000, 60],
