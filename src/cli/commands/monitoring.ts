@@ -48,7 +48,10 @@ export function addMonitoringCommands({ stackVerb, done, onCluster }: Cli): void
         "container",
       ]),
     )
-    .option("--read-only", "to any healthy standby")
+    .option(
+      "--read-only",
+      "to any healthy standby; with --direct, to the first standby that answers, or else the primary",
+    )
     .addOption(
       new Option("--host <name>", "for an application on this host, such as a client host").conflicts([
         "direct",
