@@ -37,7 +37,8 @@ test("the cause of an outage comes first, with one remedy, and its consequences 
 });
 
 test("vanished backups keep their own remedy while the backup container is down", () => {
-  const state = { lost: { periods: [{ from: 0, to: 60_000 }], intactAt: 60_000 } } as ScopeBackups;
+  const lost = { periods: [{ from: 0, to: 60_000 }], intactAt: 60_000 };
+  const state: ScopeBackups = { scope: "unit", failures: 0, backups: [], monthly: [], periods: [], damage: [], lost };
   const stopped = breaking(fail("container", "the container is stopped", "start it", "backup"), "container backup");
   const findings = diagnose(plan, [stopped, ...examineLoss(state, healthy, plan.backups!)]);
   expect(renderRemedies(findings).join("\n")).toMatch(/^FAIL backup: .* vanished .*\n.*--accept-loss/m);
