@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { hashImage } from "../docker/buildImage.ts";
 import type { Declared } from "../model/change.ts";
-import { allContainers, type ClusterPlan } from "../model/clusterPlan.ts";
+import { allContainers, type ClusterPlan, type ContainerPlan } from "../model/clusterPlan.ts";
 import { compareDeclarations } from "../plan/changes/compare.ts";
 import { changedTexts, isRefused, type Review } from "../plan/changes/review.ts";
 import { specEnvironment, specFromEnvironment } from "../plan/recordedSpec.ts";
@@ -92,6 +92,11 @@ async function reviewStack(base: string, head: string, stack: string): Promise<R
   };
 }
 
+/** In the plans of releases before 1.0.0-rc.1, `volumeMount` is called `keeps`. */
+function ownVolumeOf(container: ContainerPlan & { keeps?: ContainerPlan["volumeMount"] }): string {
+  return (container.volumeMount ?? container.keeps)?.volume ?? "";
+}
+
 /**
  * Plans the stack file in `folder` with the code in `codeFolder`.
  * @throws UserError if that code rejects the stack file.
@@ -115,7 +120,7 @@ async function planWithCode(folder: string, stack: string, codeFolder: string): 
     volumes: {
       config: named(plan.configVolume),
       alive: named(plan.aliveVolume),
-      own: Object.fromEntries(plan.containers.map(({ name, volumeMount }) => [name, named(volumeMount?.volume ?? "")])),
+      own: Object.fromEntries(plan.containers.map((each) => [each.name, named(ownVolumeOf(each))])),
     },
   };
   const schema = (spec.logical?.schema ?? []).map((path: string) => {
