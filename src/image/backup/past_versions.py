@@ -53,8 +53,10 @@ def describe_absence(stanza: str) -> str | None:
         return None
     versions = list_versions({"prefix": object_key(f"backup/{stanza}/backup.info")})
     written = sorted(field(each, "LastModified")[:19] for each in versions if each.startswith("<Version>"))
-    known = f"its index of them was written from {written[0]}Z to {written[-1]}Z" if written else "nor at any other"
-    return f"the bucket had no backups of {stanza} at the time of --repository-at; {known}"
+    absence = f"the bucket had no backups of {stanza} at the time of --repository-at"
+    if not written:
+        return f"{absence}, and has no old versions of any"
+    return f"{absence}; its index of them was written from {written[0]}Z to {written[-1]}Z"
 
 
 def list_versions(query: Mapping[str, str]) -> list[str]:

@@ -19,7 +19,7 @@ from files import rename_folder, read_text, write_text
 from past_versions import current_environment, describe_absence
 from pgbackrest import CORES, pgbackrest
 from programs import Failure, Log
-from repository import info, newest_archived_timeline
+from repository import info, newest_archived_timeline, raw_info
 from restore_files import restore, staged_data, staging_folder
 from restored_server import (
     Server,
@@ -195,10 +195,8 @@ def suggest_monthly(monthly: list[dict[str, Any]], moment: float) -> str:
 
 def taken_timelines(stanza: str) -> int:
     """The newest timeline that the repository has now, also with `--repository-at`. The restored server must begin a later one."""
-    try:
-        return newest_archived_timeline(stanza, env=current_environment())
-    except Failure:  # an intruder has overwritten the index, and so nothing more is archived there
-        return 1
+    # The index is that of `--repository-at`: an intruder may have overwritten the current one.
+    return newest_archived_timeline(raw_info(stanza), env=current_environment())
 
 
 def invalid_databases() -> str:

@@ -23,7 +23,7 @@ from files import read_text, write_text
 from local_server import children
 from patching import wrap
 from programs import Failure
-from repository import newest_archived_timeline
+from repository import newest_archived_timeline, raw_info
 from wal import newest_timeline
 
 # Seconds from the node's start to wait for the repository's first response, and between queries.
@@ -106,7 +106,7 @@ class UnusedTimeline:
             if self.archives():
                 with contextlib.suppress(Failure, subprocess.SubprocessError):
                     stanza = self.config["postgresql"]["clone"]["stanza"]
-                    self.taken = newest_archived_timeline(stanza, timeout=INTERVAL)
+                    self.taken = newest_archived_timeline(raw_info(stanza, timeout=INTERVAL), timeout=INTERVAL)
                     self.has_response.set()
             time.sleep(INTERVAL if time.monotonic() > self.deadline or self.has_response.is_set() else 0.5)
 

@@ -101,8 +101,8 @@ def wal_files(stanza_info: dict[str, Any]) -> dict[str, float]:
     return {name: at for name, at in times.items() if is_archived(name)}
 
 
-def newest_archived_timeline(stanza: str, **run_options: Any) -> int:
-    stanza_info = raw_info(stanza, **run_options)
+def newest_archived_timeline(stanza_info: dict[str, Any], **run_options: Any) -> int:
+    stanza = stanza_info["name"]
     paths = [f"archive/{stanza}/{each['id']}" for each in stanza_info["archive"][-1:]]
     return newest_timeline(name for path in paths for name in list_files(stanza, path, **run_options))
 
