@@ -170,11 +170,11 @@ function describeWrongPassphrase(stack: string, { source }: Passphrase): string 
 }
 
 export const adoptAdvice = (stack: string, variables = ""): string =>
-  `If it is lost, take the running cluster over, with its passwords and its CA: ${variables}${commandLine("adopt")} --stack ${stack}`;
+  `take the running cluster over, with its passwords and its CA: ${variables}${commandLine("adopt")} --stack ${stack}`;
 
 /** The advice for a cluster whose state or passphrase is lost. */
 export const lostStateAdvice = (stack: string): string[] => [
-  adoptAdvice(stack),
+  `If the state or its passphrase is lost, ${adoptAdvice(stack)}`,
   "If that is not possible, the databases are still safe in their data volumes and backups. These two commands remove the",
   "containers and recreate the cluster with the same data, and with new passwords and certificates:",
   `  ${commandLine("destroy")} --stack ${stack} --forget`,

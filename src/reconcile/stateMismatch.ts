@@ -46,7 +46,7 @@ async function manualRecoverySteps(plan: ClusterPlan): Promise<readonly string[]
   // Without a stack file and a state, `adopt` does not know the hosts.
   const engine = plan.hosts.find(({ name }) => !unreachableHosts.has(name))?.docker;
   return [
-    adoptAdvice(plan.stack, engine && `DOCKER_HOST=${shellQuote(engine)} `),
+    `If the state is lost, ${adoptAdvice(plan.stack, engine && `DOCKER_HOST=${shellQuote(engine)} `)}`,
     "If they belong to another project with the same stack and cluster names, rename this cluster.",
     "Only if `adopt` is not possible, run the following. `pulumi up` then adopts the data, with new passwords and certificates:",
     ...(await Promise.all(commands)),
@@ -113,7 +113,7 @@ export async function checkStaleState(context: TargetContext): Promise<Verdict> 
       `Pulumi's state is older than ${stack}: it may be an outdated copy, or another tool has recreated containers. Nothing was changed. The state lacks:`,
       ...risks.map((risk) => `  ${risk}`),
       "The newest state is where the last `up` ran: run `pulumi stack export --file FILE` there, and `pulumi stack import --file FILE` here.",
-      adoptAdvice(stack),
+      `If that state is lost, ${adoptAdvice(stack)}`,
       `As a last resort, recreate what the state lacks: ${commandToAcceptLoss(context)}`,
     ].join("\n"),
   );

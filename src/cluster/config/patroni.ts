@@ -31,8 +31,7 @@ export function renderPatroni(spec: ClusterSpec, arbiters: readonly Address[], l
     },
     watchdog: { mode: "off" },
     // Fast failover, with synchronous replication only: standbys detach from a primary that has not responded for this
-    // many seconds.
-    // The settings of fast failover. Nodes of earlier releases read this file during a rolling update, so the key keeps its name.
+    // many seconds. Nodes of earlier releases read this file during a rolling update, so the key keeps its name.
     succession: { silence: 2, ...(spec.fastFailover === false && { enabled: false }) },
     ...(maxLag && { max_lag: maxLag }),
     // Nodes report their role only to the proxies of these hosts.

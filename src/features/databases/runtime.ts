@@ -28,7 +28,7 @@ declare module "../../observe/evidence.ts" {
 export const databases: RuntimeFeature = {
   async observe(plan, pendingServers) {
     const servers = await pendingServers;
-    // A scope with `follows` is a copy of another one, and nothing can be repaired there.
+    // A scope with `replicatesFrom` is a copy of another one, and nothing can be repaired there.
     const observed = plan.scopes
       .filter(({ replicatesFrom }) => !replicatesFrom)
       .map(async (scope) => {
