@@ -99,7 +99,10 @@ test("the same for a clone", async () => {
 });
 
 test("the same for a backup, which can then be restored", async () => {
-  await cluster.disturb("% of", cut, "backup", "--full");
+  // A small backup may end before it prints any progress, so the power is cut when its folder appears.
+  const folders = `echo ${paths.repositoryFolder}/backup/*/*F`;
+  const begun = cluster.shell("backup", `old=$(${folders}); while [ "$(${folders})" = "$old" ]; do sleep 0.02; done`);
+  await Promise.all([begun.then(cut), cluster.try("backup", "--full")]);
   await expectRecovery();
   await cluster.run("backup", "--full");
   await cutAndExpectHealth();
