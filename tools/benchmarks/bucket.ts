@@ -70,7 +70,10 @@ export const disasterBenchmark: Benchmark = {
     await fill(cluster);
     await cluster.run("backup", "--full");
     const timeUntilSuccess = (sql: string) => {
-      const attempt = async () => cluster.sql(await cluster.primary(), sql, "app");
+      const attempt = async () => {
+        await cluster.sql(await cluster.primary(), sql, "app");
+        return true;
+      };
       const onTimeout = () => new Error(`the restored cluster does not run: ${sql}`);
       const options = { timeout: 900_000, interval: 1000, onTimeout };
       return measureSeconds(() => until(() => attempt().catch(() => undefined), options));
