@@ -24,5 +24,7 @@ test.each([
 
   await expect(cluster.up()).rejects.toThrow(refusal);
   await expect(cluster.pulumi("up", "--yes", "--skip-preview")).rejects.toThrow(refusal);
-  expect(engines.flatMap(({ asked }) => asked).filter((request) => !request.startsWith("GET "))).toEqual([]);
+  // `up` first asks the arbiters which hosts are drained.
+  const isRead = (request: string) => /^GET |^POST \/containers\/\w+-arbiter-h\d\/exec$/.test(request);
+  expect(engines.flatMap(({ asked }) => asked).filter((request) => !isRead(request))).toEqual([]);
 });
