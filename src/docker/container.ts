@@ -395,13 +395,14 @@ export class Container {
     if (this.host?.name && statusCode === undefined && !(error instanceof ContainerNotRunning)) {
       return new HostUnreachable(this.name, `host ${this.host.name} does not answer: ${message}`, { cause: error });
     }
-    if (hasStatusCode(error, 404) && message.includes("No such container")) {
+    const execIsGone = hasStatusCode(error, 404) && message.includes("no such exec");
+    // The words for a missing container differ among Engines.
+    if (hasStatusCode(error, 404) && !execIsGone) {
       return new ContainerNotRunning(this.name, `there is no such container; \`${commandName("up")}\` creates it`, {
         cause: error,
       });
     }
     const hasStopped = hasStatusCode(error, 500) && message.includes("is not running");
-    const execIsGone = hasStatusCode(error, 404) && message.includes("no such exec");
     if (!hasStatusCode(error, 409) && !hasStopped && !execIsGone) return error;
     const problem = `the container is not running; \`${commandName("up")}\` starts it. ${this.logHint}`;
     return new ContainerNotRunning(this.name, problem, { cause: error });

@@ -1,5 +1,5 @@
 import { containerOf, findUnreachableHosts } from "../../docker/clusterContainers.ts";
-import { ignoreNotFound, ignoreNotRunning } from "../../docker/container.ts";
+import { ignoreNotRunning } from "../../docker/container.ts";
 import { RecordConflict, writeHostRecord } from "../../docker/hostRecord.ts";
 import { Shell } from "../../docker/shell.ts";
 import { findHost, isMultiHost } from "../../model/addresses.ts";
@@ -28,8 +28,7 @@ const noMark: DrainMark = { revision: 0, hosts: [] };
 
 async function readCopy(plan: ClusterPlan, arbiter: string): Promise<DrainMark | undefined> {
   const read = Shell.in(containerOf(plan, arbiter)).run(`[ ! -e ${file} ] || cat ${file}`);
-  // `up` reads the mark before it refuses an unsupported Engine, which may report a missing container in other words.
-  const result = await read.catch(ignoreNotRunning).catch(ignoreNotFound);
+  const result = await read.catch(ignoreNotRunning);
   if (result?.exitCode !== 0) return undefined;
   return result.stdout ? JSON.parse(result.stdout) : noMark;
 }
