@@ -19,7 +19,7 @@ from files import rename_folder, read_text, write_text
 from past_versions import current_environment, describe_absence
 from pgbackrest import CORES, pgbackrest
 from programs import Failure, Log
-from repository import info, newest_archived_timeline, raw_info
+from repository import info, newest_archived_timeline
 from restore_files import restore, staged_data, staging_folder
 from restored_server import (
     Server,
@@ -115,7 +115,7 @@ def restore_to_target(
         raise NoBackup(absence)
     for each in found["monthly"]:
         if each["label"] == requested.get("set"):
-            return restore_monthly(stanza, data, each, requested, log)
+            return restore_monthly(stanza, data, each, requested, log, taken_timelines(found))
     with Archive(stanza) as archive:
         roots = history_roots(backups)
         timelines = cut_ancestors(archive.timelines(), roots)
@@ -139,9 +139,7 @@ def restore_to_target(
 
     def restore_with(values: Mapping[str, str]) -> Server:
         arguments = [f"--{name}={value}" for name, value in values.items()]
-        return restore(
-            stanza, data, backup, arguments, log, wal_end=wal_end, cores=CORES, taken=taken_timelines(stanza)
-        )
+        return restore(stanza, data, backup, arguments, log, wal_end=wal_end, cores=CORES, taken=taken_timelines(found))
 
     server = restore_with(chosen)
     output = read_log(staged_data(data))
@@ -173,12 +171,12 @@ def restore_to_target(
 
 
 def restore_monthly(
-    stanza: str, data: str, backup: Mapping[str, Any], requested: Mapping[str, str], log: Log
+    stanza: str, data: str, backup: Mapping[str, Any], requested: Mapping[str, str], log: Log, taken: int
 ) -> tuple[Server, str]:
     if "type" in requested:
         raise Failure(f"{backup['label']} is a monthly backup, which can only be restored as it is: leave out --to")
     options = ["--type=immediate", "--target-action=promote", f"--set={backup['label']}"]
-    wal_end, taken = position(backup["lsn"]["stop"]), taken_timelines(stanza)
+    wal_end = position(backup["lsn"]["stop"])
     server = restore(stanza, data, backup, options, log, wal_end=wal_end, cores=CORES, taken=taken)
     reached = last_replayed_time(read_log(staged_data(data))) or format_time(backup["timestamp"]["stop"])
     log(f"restored to {reached}")
@@ -193,10 +191,10 @@ def suggest_monthly(monthly: list[dict[str, Any]], moment: float) -> str:
     return f". For the monthly backup of {ended}, give --backup {label} instead of --to"
 
 
-def taken_timelines(stanza: str) -> int:
+def taken_timelines(stanza_info: dict[str, Any]) -> int:
     """The newest timeline that the repository has now, also with `--repository-at`. The restored server must begin a later one."""
     # The index is that of `--repository-at`: an intruder may have overwritten the current one.
-    return newest_archived_timeline(raw_info(stanza), env=current_environment())
+    return newest_archived_timeline(stanza_info, env=current_environment())
 
 
 def invalid_databases() -> str:
