@@ -47,7 +47,7 @@ async function manualRecoverySteps(plan: ClusterPlan): Promise<readonly string[]
   const engine = plan.hosts.find(({ name }) => !unreachableHosts.has(name))?.docker;
   return [
     `If the state is lost, ${adoptAdvice(plan.stack, engine && `DOCKER_HOST=${shellQuote(engine)} `)}`,
-    "If they belong to another project with the same stack and cluster names, rename this cluster.",
+    "If these containers belong to another project with the same stack and cluster names, rename this cluster.",
     "Only if `adopt` is not possible, run the following. `pulumi up` then adopts the data, with new passwords and certificates:",
     ...(await Promise.all(commands)),
   ];

@@ -55,8 +55,8 @@ def describe_absence(stanza: str) -> str | None:
     written = sorted(field(each, "LastModified")[:19] for each in versions if each.startswith("<Version>"))
     absence = f"the bucket had no backups of {stanza} at the time of --repository-at"
     if not written:
-        return f"{absence}, and has no old versions of any"
-    return f"{absence}; its index of them was written from {written[0]}Z to {written[-1]}Z"
+        return f"{absence}, and keeps no old version of the backup index either"
+    return f"{absence}; the backup index was written from {written[0]}Z to {written[-1]}Z"
 
 
 def list_versions(query: Mapping[str, str]) -> list[str]:
