@@ -8,6 +8,7 @@ from typing import Any
 from unittest import mock
 
 import archived_wal
+import repository
 import restore
 from programs import Failure
 from wal import SEGMENT, Commit, Timeline, as_lsn, file_name
@@ -42,13 +43,14 @@ class Case(unittest.TestCase):
                 ("require_reachable", "read_conflict", "read_log", "last_replayed_time", "invalid_databases"),
                 lambda *_: None,
             ),
-            "info": lambda _: {"backup": BACKUPS, "monthly": []},
+            "info": lambda name: {"name": name, "archive": [{"id": "17-1"}], "backup": BACKUPS, "monthly": []},
             "Archive": lambda _: self.archive,
             "restore": self.pgbackrest,
             "last_replayed_position": self.replayed,
             "stop": self.stop,
         }
         self.enterContext(mock.patch.multiple(restore, **replaced))
+        self.list_files = self.enterContext(mock.patch.object(repository, "list_files", return_value={}))
 
     def chosen(self, *options: str) -> tuple[str, str]:
         """The backup and the timeline that pgBackRest is given."""
@@ -60,6 +62,16 @@ class Case(unittest.TestCase):
 class Target(Case):
     def test_the_newest_state_is_that_of_the_present_timeline(self) -> None:
         self.assertEqual(self.chosen(), ("present", "current"))
+
+    def test_a_timeline_that_was_archived_after_the_index_counts_as_taken(self) -> None:
+        self.list_files.return_value = {"00000002.history": {}, "00000007.history": {}}
+        self.chosen()
+        self.assertEqual(self.pgbackrest.call_args.kwargs["taken"], 7)
+
+    def test_nothing_is_restored_if_the_taken_timelines_cannot_be_listed(self) -> None:
+        self.list_files.side_effect = Failure("the bucket does not answer")
+        self.assertRaisesRegex(Failure, "does not answer", self.chosen)
+        self.pgbackrest.assert_not_called()
 
     def test_a_moment_of_an_abandoned_timeline_is_reached_on_that_one(self) -> None:
         self.assertEqual(self.chosen(*at(2500)), ("abandoned", "current"))
