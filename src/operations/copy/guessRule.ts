@@ -35,8 +35,16 @@ export function guessRule(column: Column, table: Table, schema: Schema, depth = 
   if (hasReasonToKeep(column, table, schema.catalog)) return "keep";
   const isUnique = table.uniqueColumns.includes(column.name);
   const mask = listMasks(column, table, isUnique).find((each) => !describeMisfit(each, column, table));
-  if (mask || !column.isNotNull) return mask ?? "null";
-  return isUnique ? undefined : { sql: guessConstant(column, table) };
+  if (mask) return mask;
+  if (column.isNotNull) return isUnique ? undefined : { sql: guessConstant(column, table) };
+  // An application that relies on a column's default may be unable to read a null there.
+  const constant = isUnique ? undefined : constantDefault(column);
+  return constant ? { sql: constant } : "null";
+}
+
+/** The column's default without its cast, if that default is a literal. */
+function constantDefault(column: Column): string | undefined {
+  return /^(true|false|[\d.]+|'(?:[^']|'')*')(::[\w ."[\]]+)?$/.exec(column.default ?? "")?.[1];
 }
 
 const masksByName: readonly (readonly [RegExp, MaskName])[] = [

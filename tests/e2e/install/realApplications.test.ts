@@ -138,7 +138,8 @@ test("PowerDNS starts on its masked copy", async () => {
   folder.edit("index.ts", ['rules: "app.yaml"', 'rules: "dns.yaml", database: "dns"']);
   await folder.shell(`eval "$(npx postgres-cluster env)"; pulumi up --yes --skip-preview --stack ${folder.name}`);
   // Both columns must be lower case, and have the same mask for the records to belong to their zones.
-  const onCopy = await startPowerDns(await copyWith("dns.yaml", ["  name: name", "  name: hash"]), false);
+  const url = await copyWith("dns.yaml", ["  name: scramble", "  name: hash"], ["  name: text", "  name: hash"]);
+  const onCopy = await startPowerDns(url, false);
   await expect.poll(() => onCopy.list(), { timeout: 60_000 }).toHaveLength((await applications[1]!.list()).length);
   expect(JSON.stringify(await onCopy.list())).not.toContain("item");
   await onCopy.create("staging");

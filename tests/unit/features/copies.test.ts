@@ -167,6 +167,18 @@ test("a unique column never gets a constant, and is named if no mask fits", () =
   expect([document.toJS(), undrafted]).toEqual([{ keys: { code: "scramble" } }, ["keys.ip"]]);
 });
 
+test.for([
+  [types.enum, "'asc'::sorting_direction", { sql: "'asc'" }],
+  [types.bool, "true", { sql: "true" }],
+  [types.int, "100", { sql: "100" }],
+  [types.int, "'-1'::integer", { sql: "'-1'" }],
+  [types.int, "pick(100)", "null"],
+  [types.int, null, "null"],
+] as const)("a nullable column %j with the default %s gets the rule %j", ([type, expression, rule]) => {
+  const catalog = [table("users", [column("x7", { ...type, default: expression })])];
+  expect(parse(draft(catalog))).toEqual({ users: { x7: rule } });
+});
+
 test("public.users is users, for a refresh and for a draft", () => {
   const catalog = [table("users", [column("bio"), column("email")])];
   const text = draft(catalog, "public.users: { bio: keep }");
