@@ -138,7 +138,10 @@ test("PowerDNS starts on its masked copy", async () => {
   folder.edit("index.ts", ['rules: "app.yaml"', 'rules: "dns.yaml", database: "dns"']);
   await folder.shell(`eval "$(npx postgres-cluster env)"; pulumi up --yes --skip-preview --stack ${folder.name}`);
   // Both columns must be lower case, and have the same mask for the records to belong to their zones.
-  const url = await copyWith("dns.yaml", ["  name: scramble", "  name: hash"], ["  name: text", "  name: hash"]);
+  const names = ["scramble", "text"].map((mask) => [`  name: ${mask}`, "  name: hash"] as const);
+  // The draft has no rule for the address in this table's primary key, and says so.
+  const supermasters = ["supermasters:\n  nameserver: hash\n  account: text", "supermasters: empty"] as const;
+  const url = await copyWith("dns.yaml", ...names, supermasters);
   const onCopy = await startPowerDns(url, false);
   await expect.poll(() => onCopy.list(), { timeout: 60_000 }).toHaveLength((await applications[1]!.list()).length);
   expect(JSON.stringify(await onCopy.list())).not.toContain("item");
