@@ -47,7 +47,7 @@ export async function removeContainers(
   for (const { docker } of spec.hosts) await distributeImage(engineAt(docker), imageOf(spec), addresses, say);
   if (applied) await stopNodes(await withoutUnreachableNodes(applied));
   const isTarget = ({ urn }: RecordedResource) =>
-    /docker:index\/(network:Network::|volume:Volume::(config|alive)(-|$))/.test(urn);
+    /docker:index\/(network:Network::|volume:Volume::(config|alive|backup-secrets|state)(-|$))/.test(urn);
   const targets = resources.filter(isTarget).flatMap(({ urn }) => ["--target", urn]);
   return runPulumi(prepared, [
     "destroy",
