@@ -48,15 +48,15 @@ def current_environment() -> dict[str, str]:
 
 
 def describe_absence(stanza: str) -> str | None:
-    """For a stanza without backups at the chosen time: when its index existed. None if the current state is being read."""
+    """For a stanza without backups at the chosen time: when its backup.info existed. None if the current state is being read."""
     if TARGET_TIME not in os.environ:
         return None
     versions = list_versions({"prefix": object_key(f"backup/{stanza}/backup.info")})
     written = sorted(field(each, "LastModified")[:19] for each in versions if each.startswith("<Version>"))
     absence = f"the bucket had no backups of {stanza} at the time of --repository-at"
     if not written:
-        return f"{absence}, and keeps no old version of the backup index either"
-    return f"{absence}; the backup index was written from {written[0]}Z to {written[-1]}Z"
+        return f"{absence}, and keeps no old version of backup.info either"
+    return f"{absence}; pgBackRest's backup.info was written from {written[0]}Z to {written[-1]}Z"
 
 
 def list_versions(query: Mapping[str, str]) -> list[str]:
