@@ -4,7 +4,7 @@ import { containerOf, withoutUnreachableNodes } from "../../docker/clusterContai
 import { distributeImage } from "../../docker/distributeImage.ts";
 import { engineAddressOf, engineAt } from "../../docker/engine.ts";
 import type { Declared } from "../../model/change.ts";
-import type { ClusterPlan } from "../../model/clusterPlan.ts";
+import { type ClusterPlan, commonVolumes } from "../../model/clusterPlan.ts";
 import { Patroni } from "../../postgres/patroni.ts";
 import type { Prepared } from "../../pulumi/prepared.ts";
 import { runPulumi } from "../../pulumi/runPulumi.ts";
@@ -38,7 +38,7 @@ export async function checkMovedNodes(applied: ClusterPlan, plan: ClusterPlan): 
 /** Destroys the containers and networks, but neither the data nor the credentials. Returns Pulumi's exit code. */
 export async function removeContainers(
   prepared: Prepared,
-  { spec }: Declared,
+  { spec, plan }: Declared,
   applied: ClusterPlan | undefined,
   resources: readonly RecordedResource[],
 ): Promise<number> {
@@ -46,8 +46,9 @@ export async function removeContainers(
   const addresses = spec.hosts.flatMap(({ docker = [] }) => docker);
   for (const { docker } of spec.hosts) await distributeImage(engineAt(docker), imageOf(spec), addresses, say);
   if (applied) await stopNodes(await withoutUnreachableNodes(applied));
-  const isTarget = ({ urn }: RecordedResource) =>
-    /docker:index\/(network:Network::|volume:Volume::(config|alive|backup-secrets|state)(-|$))/.test(urn);
+  const volumes = commonVolumes(plan);
+  const isTarget = ({ type, id = "" }: RecordedResource) =>
+    type === "docker:index/network:Network" || (type === "docker:index/volume:Volume" && volumes.includes(id));
   const targets = resources.filter(isTarget).flatMap(({ urn }) => ["--target", urn]);
   return runPulumi(prepared, [
     "destroy",

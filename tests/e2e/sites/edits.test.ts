@@ -5,7 +5,7 @@ import { engineAt } from "../../../src/docker/engine.ts";
 import { TestCluster } from "../../support/cluster.ts";
 import { Hosts } from "../../support/hosts.ts";
 
-/** A single node on a single host, managed from that host, gains and loses a second site. */
+/** A single node on a single host, managed from that host, gains and loses a second site, and then loses `hosts` again. */
 const resources = new AsyncDisposableStack();
 let hosts: Hosts;
 let cluster: TestCluster;
@@ -24,13 +24,18 @@ const psql = async (sql: string, ...options: string[]) =>
   (await cluster.run("psql", ...options, "--", "-Atqc", sql)).stdout.trim();
 const password = async () => /:(\w+)@/.exec((await cluster.run("url")).stdout)![1];
 
+/** Runs the commands on that host, whose Engine is then the one for a cluster without `hosts`. */
+async function manageFrom(number: number): Promise<void> {
+  cluster.before = [...hosts.from(number), "env", `DOCKER_HOST=${hosts.docker(number)}`];
+  // The simulated hosts reach no registry.
+  for (const image of [imageOf(cluster.plan), { ...imageOf(cluster.plan), name: "debian:trixie-slim" }])
+    await distributeImage(engineAt(hosts.docker(number)), image, [], () => {});
+}
+
 beforeAll(async () => {
   hosts = resources.use(await Hosts.start(2));
   cluster = resources.use(await TestCluster.create({ mode: "async", nodes: [{ name: "pg-1" }] }));
-  cluster.before = [...hosts.from(1), "env", `DOCKER_HOST=${hosts.docker(1)}`];
-  // The simulated hosts reach no registry.
-  for (const image of [imageOf(cluster.plan), { ...imageOf(cluster.plan), name: "debian:trixie-slim" }])
-    await distributeImage(engineAt(hosts.docker(1)), image, [], () => {});
+  await manageFrom(1);
   await cluster.up();
   await psql("create table events as select 1");
 });
@@ -74,4 +79,13 @@ test("a site that is added again with its old data becomes the standby, without 
     started,
     "1\n2",
   ]);
+});
+
+test("a cluster that loses `hosts` keeps its data and its password", async () => {
+  const before = await password();
+  await manageFrom(2);
+  cluster.configure({ hosts: undefined, nodes: [{ name: "pg-2" }] });
+  await cluster.up();
+  await psql("insert into events values (3)");
+  expect([await psql("table events"), await password()]).toEqual(["1\n2\n3", before]);
 });
