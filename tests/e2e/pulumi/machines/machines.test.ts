@@ -113,28 +113,38 @@ test("a preview refuses to resize all machines, or the one with the only backups
   await set("c", "serverType", "cpx22");
 });
 
-/** Stops the containers on a host that match `names`, asks for a new machine for that host, and undoes both. Returns the refusal. */
-async function refusalWhileStopped(host: string, names: RegExp): Promise<string> {
+/** Stops the containers that match on each host, in that order, asks for a new machine for `host`, and undoes both. Returns the refusal. */
+async function refusalWhileStopped(host: string, namesByHost: Record<string, RegExp>): Promise<string> {
   const { config } = parse(await run(`cat .postgres-cluster/${name}-db/declared.yaml`));
-  const { address } = config["postgres-cluster:hosts"].find((each: { name: string }) => each.name === host);
-  const engine = engineAt(cloud.hosts.docker(Number(address.split(".")[3])));
-  const stopped = (await engine.listContainers()).filter(({ Names }) => names.test(Names[0]!));
-  for (const { Id } of stopped) await engine.getContainer(Id).stop({ t: 0 });
+  const stopped = [];
+  for (const [hostName, names] of Object.entries(namesByHost)) {
+    const { address } = config["postgres-cluster:hosts"].find((each: { name: string }) => each.name === hostName);
+    const engine = engineAt(cloud.hosts.docker(Number(address.split(".")[3])));
+    const matching = (await engine.listContainers()).filter(({ Names }) => names.test(Names[0]!));
+    const containers = matching.map(({ Id }) => engine.getContainer(Id));
+    for (const container of containers) await container.stop({ t: 0 });
+    stopped.push(...containers);
+  }
   await setImage(host, "next");
   const output = await refusal("pulumi preview");
   await setImage(host, "debian-13");
-  for (const { Id } of stopped) await engine.getContainer(Id).start();
+  for (const container of stopped) await container.start();
   await expect.poll(() => run(`${command("status")} || true`), { timeout: 120_000 }).toContain("(quorum): healthy");
   return output;
 }
 
 test("a machine that only this checkout cannot reach does not count as lost, even if its etcd is down too", async () => {
   for (const names of [/sshd/, /sshd|arbiter/])
-    expect(await refusalWhileStopped("b", names)).toContain("Host b may still be in service");
+    expect(await refusalWhileStopped("b", { b: names })).toContain("Host b may still be in service");
 });
 
 test("a machine that is down is not replaced if it has the only backups", async () => {
-  expect(await refusalWhileStopped("c", /./)).toContain("has the only backups");
+  expect(await refusalWhileStopped("c", { c: /./ })).toContain("has the only backups");
+});
+
+test("a machine that is down is not replaced while no primary responds", async () => {
+  const output = await refusalWhileStopped("a", { b: /-pg-/, c: /-pg-/, a: /./ });
+  expect(output).toContain("may have the only copy of the newest commits");
 });
 
 test("the primary's machine is replaced, and the backups move to a bucket from outputs", async () => {
