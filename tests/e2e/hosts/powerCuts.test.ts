@@ -99,10 +99,15 @@ test("the same for a clone", async () => {
 });
 
 test("the same for a backup, which can then be restored", async () => {
-  // A small backup may end before it prints any progress, so the power is cut when its folder appears.
-  const folders = `echo ${paths.repositoryFolder}/backup/*/*F`;
-  const begun = cluster.shell("backup", `old=$(${folders}); while [ "$(${folders})" = "$old" ]; do sleep 0.02; done`);
-  await Promise.all([begun.then(cut), cluster.try("backup", "--full")]);
+  // A small backup may end before it prints any progress, so pgBackRest is frozen when the backup's folder appears.
+  const newest = `ls -d ${paths.repositoryFolder}/backup/*/*F | tail -1`;
+  const frozen = cluster.shell(
+    "backup",
+    `old=$(${newest}); while [ "$(${newest})" = "$old" ]; do sleep 0.02; done
+    pkill -STOP -x pgbackrest && ls -a "$(${newest})"`,
+  );
+  const [files] = await Promise.all([frozen.finally(cut), cluster.try("backup", "--full")]);
+  expect(files.split("\n")).not.toContain("backup.manifest"); // written when a backup is complete
   await expectRecovery();
   await cluster.run("backup", "--full");
   await cutAndExpectHealth();
