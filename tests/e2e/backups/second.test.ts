@@ -56,9 +56,10 @@ test("while the second repository is full, the first one works, also across a sw
   await fillWalFiles(cluster, 3);
   const { exitCode, stderr } = await cluster.try("backup");
   expect([exitCode, stderr]).toEqual([1, expect.stringMatching(/as expected.*The second repository:.*QuotaExceeded/s)]);
-  expect((await cluster.try("status")).stdout).toMatch(
-    /Backups work.*second repository is not up to date.*FAIL second-backup/s,
-  );
+  // The backup container repeats the attempt, and `status` fails from the third failure on.
+  await expect
+    .poll(async () => (await cluster.try("status")).stdout, eventually)
+    .toMatch(/Backups work.*second repository is not up to date.*FAIL second-backup/s);
   await minio.mc("quota", "clear", "s3/second");
 });
 
