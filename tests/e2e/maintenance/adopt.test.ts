@@ -76,6 +76,26 @@ test("a stopped cluster is adopted twice, and then starts with `up`", async () =
   await cluster.pulumi("preview", "--expect-no-changes");
 });
 
+test("a stopped cluster records its adoption by a checkout whose stack file has an edit", async () => {
+  await cluster.container("arbiter").handle.stop();
+  loseState();
+  cluster.configure({ parameters: { work_mem: "7MB" } });
+  expect((await cluster.run("adopt")).stderr).toContain("differs from what was last deployed");
+  // If the host still named the previous adoption, it would lock this checkout out.
+  await cluster.up();
+});
+
+test("`adopt` fails if the host cannot record it, and can be repeated", async () => {
+  const arbiter = cluster.container("arbiter");
+  const temporaryFile = `${paths.etcd}/.pulumi-state.json.new`;
+  await arbiter.run(["mkdir", temporaryFile]);
+  const { exitCode, stderr } = await cluster.try("adopt");
+  await arbiter.run(["rmdir", temporaryFile]);
+  expect([exitCode, stderr]).toEqual([1, expect.stringContaining("The hosts have not recorded the adoption")]);
+  await cluster.run("adopt");
+  await cluster.pulumi("preview", "--expect-no-changes");
+});
+
 test("the refusal of an outdated state names `adopt`, which brings back the current passwords", async () => {
   const outdated = inCheckout("outdated.json");
   await cluster.pulumi("stack", "export", "--file", outdated);
