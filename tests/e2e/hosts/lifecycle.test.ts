@@ -136,12 +136,17 @@ describe("several hosts", () => {
     await becomesHealthy();
   });
 
-  test("a host comes back with a new disk: `up` alone rebuilds it", async () => {
-    const other = 1 + (hostOf(await cluster.primary()) % 3);
-    hosts.kill(other);
-    hosts.replaceDisk(other);
-    await hosts.boot(other);
+  test("a host comes back with a new disk: `up` rebuilds it, and `status` reports only the backups that it had", async () => {
+    // Host c has pg-3 and the repository. The elections before this test may have promoted any node.
+    if ((await cluster.primary()) === "pg-3") await cluster.run("switchover", "--to", "pg-1");
+    await cluster.run("backup");
+    hosts.kill(3);
+    hosts.replaceDisk(3);
+    await hosts.boot(3);
     await cluster.up();
+    const failures = (await stateOf()).faults.filter(({ ok }: { ok: boolean }) => !ok);
+    expect(failures).toMatchObject([{ check: "backup", detail: expect.stringContaining("have vanished") }]);
+    await cluster.paste(/npm run backup .* --accept-loss/.exec(failures[0].remedy)![0]);
     expect((await stateOf()).health).toBe("healthy");
   });
 
