@@ -60,6 +60,12 @@ export interface CommandResult {
   readonly stderr: string;
 }
 
+/** Calls `action` with a command's process group, as soon as the command has printed `words`. */
+interface Trigger {
+  readonly words: string;
+  readonly action: (group: number) => void;
+}
+
 export class TestCluster implements AsyncDisposable {
   /** The stack's name, with which the names of all its containers, volumes and networks begin. */
   readonly name: string;
@@ -115,6 +121,12 @@ export class TestCluster implements AsyncDisposable {
     const entries = Object.entries(this.config).filter(([, value]) => value !== undefined);
     const config = Object.fromEntries(entries.map(([key, value]) => [`${projectName}:${key}`, value]));
     writeFileSync(file, stringify({ ...(this.secrets.length > 0 && written), config }));
+  }
+
+  /** Like `configure`, but no key of the previous file stays. */
+  replaceConfig(config: StackConfig): void {
+    this.config = {};
+    this.configure({ rotation: undefined, ...config });
   }
 
   /** `configure` keeps this secret. */
@@ -176,16 +188,18 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /** Pulumi's own command, on this stack, as a user calls it. */
-  pulumi(...args: readonly string[]): Promise<string> {
+  async pulumi(...args: readonly string[]): Promise<string> {
+    const { exitCode, stdout, stderr } = await this.tryBy("pulumi", args);
+    if (exitCode !== 0) throw new Error(`pulumi ${args[0]} ended with exit code ${exitCode}:\n${stdout}\n${stderr}`);
+    return stdout;
+  }
+
+  /** A command of Pulumi or of this project, on this stack. The exit code may be anything. */
+  tryBy(tool: "pulumi" | "npm", args: readonly string[], at?: Trigger): Promise<CommandResult> {
     this.applied = undefined;
-    const script = `eval "$("$0" "$1" env --stack "$2")"; stack="$2"; shift 2; pulumi "$@" --stack "$stack"`;
-    return this.process("bash", ["-ec", script, process.execPath, this.main, this.name, ...args]).then(
-      ({ exitCode, stdout, stderr }) => {
-        if (exitCode !== 0)
-          throw new Error(`pulumi ${args[0]} ended with exit code ${exitCode}:\n${stdout}\n${stderr}`);
-        return stdout;
-      },
-    );
+    if (tool === "npm") return this.process(process.execPath, [this.main, ...args, "--stack", this.name], at);
+    const script = `eval "$("$0" "$1" env --stack "$2")"; stack="$2"; shift 2; exec pulumi "$@" --stack "$stack"`;
+    return this.process("bash", ["-ec", script, process.execPath, this.main, this.name, ...args], at);
   }
 
   /** Runs a printed command in a shell in the stack's folder, as a user pastes it. It must succeed. Returns its stdout. */
@@ -296,11 +310,7 @@ export class TestCluster implements AsyncDisposable {
     return this.process(process.execPath, args);
   }
 
-  private async process(
-    command: string,
-    args: readonly string[],
-    at?: { words: string; action: (group: number) => void },
-  ): Promise<CommandResult> {
+  private async process(command: string, args: readonly string[], at?: Trigger): Promise<CommandResult> {
     const [first = "", ...rest] = [...this.before, command, ...args];
     const child = spawn(first, rest, {
       cwd: this.directory,
