@@ -1,6 +1,6 @@
 import pg, { type Client } from "pg";
 import { findExistingDatabases } from "../../cluster/nodes/databaseRename.ts";
-import { loginRole, repairRoles } from "../../cluster/roles.ts";
+import { loginRole, repairRoles } from "../../cluster/repairRoles.ts";
 import type { PrimaryContext, Repair } from "../../cluster/runtimeFeature.ts";
 import type { DatabaseSpec, RoleSpec } from "../../model/declaredObjects.ts";
 import { dropSlot } from "../../replication/subscription.ts";

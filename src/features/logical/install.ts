@@ -1,6 +1,8 @@
 import { hash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import pg, { type Client } from "pg";
+import type { WantedRole } from "../../cluster/repairRoles.ts";
+import { ordinaryLogin, repairRoles } from "../../cluster/repairRoles.ts";
 
 const sqlFiles = [
   "setup.sql",
@@ -15,6 +17,23 @@ const sqlFiles = [
 export const ddlTriggersEnabled = `(select count(*) = 2 from pg_event_trigger
   where evtname in ('postgres_cluster_changes', 'postgres_cluster_drops') and evtenabled in ('O', 'A'))`;
 
+/**
+ * Subscriptions connect to the publisher and apply changes as this role. It reads and writes all rows, bypassing row-level
+ * security, and otherwise has only the owner's privileges. It can log in only with the cluster's certificate.
+ */
+export const subscriberRole = (owner: string): WantedRole => ({
+  name: "subscriber",
+  needs: { ...ordinaryLogin, replication: true, bypassrls: true },
+  groups: ["pg_read_all_data", "pg_write_all_data", owner],
+  // These limits are meant for applications. Replication of a large table, index or transaction would hit them on every attempt.
+  settings: [
+    "temp_file_limit=-1",
+    "statement_timeout=0",
+    "transaction_timeout=0",
+    "idle_in_transaction_session_timeout=0",
+  ],
+});
+
 /** Installs or updates the `postgres_cluster` schema and its event triggers. Does nothing if they are up to date. */
 export async function installLogicalSchema(client: Client, owner: string): Promise<void> {
   const text = sqlFiles.map((file) => readFileSync(new URL(file, import.meta.url), "utf8"));
@@ -25,5 +44,6 @@ export async function installLogicalSchema(client: Client, owner: string): Promi
       ${ddlTriggersEnabled} as sends`,
   );
   if (rows[0].version === version && rows[0].sends) return;
+  await repairRoles(client, [subscriberRole(owner)], async (_, work) => void (await work()));
   await client.query(`begin; ${sql}; comment on schema postgres_cluster is '${version}'; commit`);
 }

@@ -1,4 +1,5 @@
 import type { Client } from "pg";
+import { repairRoles } from "../../cluster/repairRoles.ts";
 import type { RuntimeFeature } from "../../cluster/runtimeFeature.ts";
 import type { Container } from "../../docker/container.ts";
 import type { ClusterPlan } from "../../model/clusterPlan.ts";
@@ -13,6 +14,7 @@ import { logsCommand } from "../../util/commandLine.ts";
 import { pluralize } from "../../util/units.ts";
 import { UserError } from "../../util/userError.ts";
 import { compareTables, type TableComparison } from "./compareRows.ts";
+import { subscriberRole } from "./install.ts";
 import type { LogicalSpec } from "./keys.ts";
 import { findOversizedRow, type OversizedRow } from "./largeRows.ts";
 import {
@@ -143,6 +145,11 @@ export const logical: RuntimeFeature = {
   observe: async (plan, servers) =>
     plan.logical ? { subscriptions: await observeSubscriptions(plan, await servers) } : {},
   examine: examineSubscriptions,
+  async reconcile({ plan, scope, withClient }, repair) {
+    // The new nodes of an upgrade get their roles from the old ones.
+    if (plan.logical && !scope.replicatesFrom)
+      await withClient((client) => repairRoles(client, [subscriberRole(plan.owner)], repair));
+  },
   probe: replicationProbe as RuntimeFeature["probe"] & {},
 };
 

@@ -1,16 +1,5 @@
 -- The objects that mode logical installs in the application's database on every node. OWNER is replaced by the database owner.
 
--- Subscriptions connect to the publisher and apply changes as this role. It reads and writes all rows, bypassing row-level security, and
--- otherwise has only the owner's privileges. It can log in only with the cluster's certificate.
-do $$ begin create role subscriber; exception when duplicate_object then null; end $$;
-alter role subscriber login replication bypassrls;
--- These limits are meant for applications. Replication of a large table, index or transaction would hit them on every attempt.
-alter role subscriber set temp_file_limit = -1;
-alter role subscriber set statement_timeout = 0;
-alter role subscriber set transaction_timeout = 0;
-alter role subscriber set idle_in_transaction_session_timeout = 0;
-grant pg_read_all_data, pg_write_all_data, OWNER to subscriber;
-
 -- The superuser runs code in this schema, and so must own it.
 create schema if not exists postgres_cluster;
 alter schema postgres_cluster owner to current_user;

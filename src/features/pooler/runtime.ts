@@ -1,7 +1,7 @@
 import type { Client } from "pg";
 import { authUser } from "../../cluster/config/patroni.ts";
 import { type EndpointState, probeEndpoints } from "../../cluster/proxy/endpointProbe.ts";
-import { grantConnect, repairRoles, runInTransaction } from "../../cluster/roles.ts";
+import { grantConnect, repairRoles, runInTransaction } from "../../cluster/repairRoles.ts";
 import type { Repair, RuntimeFeature } from "../../cluster/runtimeFeature.ts";
 import { isClientScope } from "../../model/clusterPlan.ts";
 import { examineFailedDeallocate, findFailedDeallocate } from "./deallocatedStatements.ts";
@@ -26,8 +26,13 @@ const authFunctionBody = `
 /** Creates or repairs PgBouncer's `auth_user` and the function behind its `auth_query`. */
 async function ensureAuthQuery(client: Client, repair: Repair): Promise<void> {
   const needs = { login: true, superuser: false, replication: false, bypassrls: false };
-  await repairRoles(client, [{ name: authUser, needs }], repair, [`grant connect on database postgres to ${authUser}`]);
-  await grantConnect(client, [authUser], ["postgres"], repair);
+  const grants = { schemas: ["postgres_cluster"], functions: ["postgres_cluster.secret_of(text)"] };
+  await ensureAuthFunction(client, repair);
+  await repairRoles(client, [{ name: authUser, needs, ...grants }], repair);
+  await grantConnect(client, [authUser], ["postgres"], repair, { byName: true });
+}
+
+async function ensureAuthFunction(client: Client, repair: Repair): Promise<void> {
   const { rows } = await client.query(
     "select prosrc from pg_proc where oid = to_regprocedure('postgres_cluster.secret_of(text)')",
   );
@@ -38,8 +43,6 @@ async function ensureAuthQuery(client: Client, repair: Repair): Promise<void> {
     `create function postgres_cluster.secret_of(role text) returns table (name text, secret text)
        language sql security definer set search_path = pg_catalog, pg_temp as $body$${authFunctionBody}$body$`,
     "revoke all on function postgres_cluster.secret_of(text) from public",
-    `grant usage on schema postgres_cluster to ${authUser}`,
-    `grant execute on function postgres_cluster.secret_of(text) to ${authUser}`,
   ];
   await repair("install the pooler's auth_query function", () => runInTransaction(client, statements));
 }

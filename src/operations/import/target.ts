@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import pg, { type Client, type QueryResultRow } from "pg";
-import { scramVerifier } from "../../cluster/roles.ts";
+import { scramVerifier } from "../../cluster/scram.ts";
 import { containerOf } from "../../docker/clusterContainers.ts";
 import type { Container } from "../../docker/container.ts";
 import { type ClusterPlan, clientScope } from "../../model/clusterPlan.ts";

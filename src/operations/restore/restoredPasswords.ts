@@ -1,5 +1,5 @@
 import pg from "pg";
-import { verifierOf } from "../../cluster/roles.ts";
+import { verifierOf } from "../../cluster/scram.ts";
 import type { ScopePlan } from "../../model/clusterPlan.ts";
 import { Connections } from "../../postgres/connections.ts";
 import { Patroni } from "../../postgres/patroni.ts";
