@@ -92,6 +92,8 @@ export interface EditContext extends Deployment {
 export interface Edit {
   /** The last applied declaration, with Patroni's current settings. */
   readonly applied: Declared;
+  /** The declarations that an `up` has begun to apply since, and not finished. Any part of them may be in force. */
+  readonly unfinished?: readonly Declared[];
   readonly changes: Changes;
   /** The health checks that do not pass. */
   readonly faults: Promise<readonly Finding[]>;

@@ -56,6 +56,7 @@ export function declaredObjectChanges(key: keyof typeof kinds, old: Declared, cu
   const after: readonly NamedObject[] = current.spec[key] ?? [];
   const kind = kinds[key];
   const undeclared = before.filter(({ name, remove }) => !remove && after.every((each) => each.name !== name));
+  const movedTo = { roles: current.spec.databases, databases: current.spec.roles, slots: [] }[key] ?? [];
   const edits = after.flatMap((each) => {
     const previous = before.find(({ name }) => name === each.name);
     if (each.remove) {
@@ -71,17 +72,32 @@ export function declaredObjectChanges(key: keyof typeof kinds, old: Declared, cu
     if (lost.length === 0) return change("inPlace", edits);
     return markAccessLoss(change("inPlace", edits, [], `${each.name} can no longer ${lost.join(", or ")}`));
   });
-  const kept = undeclared.map(({ name }) => `\`${key}\` no longer declares ${name}: it is kept as it is`);
-  return [...edits, ...change("inPlace", kept)];
+  const { moved = [], kept = [] } = Object.groupBy(undeclared, ({ name }) =>
+    movedTo.some((each) => each.name === name) ? "moved" : "kept",
+  );
+  const describe = ({ name }: NamedObject) => `\`${key}\` no longer declares ${name}`;
+  const loss =
+    key === "roles"
+      ? "the role loses the access that its entry gave it"
+      : "the database is kept, but its owner is limited by its entry in `roles`";
+  return [
+    ...edits,
+    ...markAccessLoss(change("inPlace", moved.map(describe), [], loss)),
+    ...change(
+      "inPlace",
+      kept.map((each) => `${describe(each)}: it is kept as it is`),
+    ),
+  ];
 }
 
 const changedSlotWarning =
-  "`up` fails while the old slot exists: declare it with `remove: true` first. Its CDC client then has to start over";
+  "`up` refuses this while the old slot exists: declare it with `remove: true` first. Its CDC client then has to start over";
 
 /** The abilities that a role loses, as verb phrases for a warning. */
 function lostAbilities(previous: RoleSpec, role: RoleSpec): string[] {
   const revoked = previous.databases.filter((name) => !role.databases.includes(name));
   return [
+    ...(previous.access !== "granted" && role.access === "granted" ? ["read tables without a grant"] : []),
     ...(previous.access === "write" && role.access !== "write" ? ["write"] : []),
     ...(previous.access === "replicate" && role.access !== "replicate" ? ["read changes from a slot"] : []),
     ...(revoked.length > 0 ? [`log in to ${revoked.join(", ")}`] : []),
@@ -91,5 +107,5 @@ function lostAbilities(previous: RoleSpec, role: RoleSpec): string[] {
 const warnings: Readonly<Record<string, string>> = {
   database: "its data is deleted, and remains only in backups",
   role: "clients can no longer log in with this role",
-  slot: "its CDC client misses all later changes",
+  slot: "its CDC client misses all later changes, and the publication that was created with the slot is dropped",
 };

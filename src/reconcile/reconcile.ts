@@ -78,7 +78,7 @@ export async function reconcileCluster(
       return [reconcileCpuLimit(container, node, applyAndLog()), updateMemoryLimit(container)];
     }),
   );
-  if (plan.logical) await reconcileLogical(plan, plan.logical, connections);
+  if (plan.logical) await reconcileLogical(plan, fullPlan, connections);
   recordData(plan.stack, plan.database);
   return verify(fullPlan, secrets, connections);
 }

@@ -1,5 +1,6 @@
 import pg, { type Client } from "pg";
 import { createUnlessLost, type MissingObject } from "../../cluster/lostObjects.ts";
+import { findExistingDatabases } from "../../cluster/nodes/databaseRename.ts";
 import { awaitSyncedSlots } from "../../cluster/nodes/syncedSlots.ts";
 import type { PrimaryContext, Repair } from "../../cluster/runtimeFeature.ts";
 import { containerOf } from "../../docker/clusterContainers.ts";
@@ -11,7 +12,7 @@ import { until } from "../../util/until.ts";
 import { UserError } from "../../util/userError.ts";
 import type { SlotSpec } from "./feature.ts";
 
-interface ExistingSlot {
+export interface ExistingSlot {
   readonly name: string;
   readonly plugin: string;
   readonly database: string;
@@ -22,12 +23,12 @@ interface ExistingSlot {
 export async function ensureSlots(primary: PrimaryContext, repair: Repair): Promise<void> {
   const { plan, scope, container, connections, withClient } = primary;
   if (plan.slots.length === 0) return;
-  const query = "select slot_name as name, plugin, database, failover from pg_replication_slots";
-  const { rows: existingSlots } = await withClient((client) => client.query<ExistingSlot>(query));
+  const existingSlots = await withClient(readSlots);
   for (const slot of plan.slots) {
     const existing = existingSlots.find(({ name }) => name === slot.name);
     if (slot.remove) {
       if (existing) await repair(`remove slot ${slot.name}`, () => withClient((client) => dropSlot(client, slot.name)));
+      await dropPublication({ ...slot, database: existing?.database ?? slot.database }, primary, repair);
     } else if (existing === undefined) {
       const standbys = scope.nodes.filter((node) => containerOf(plan, node).name !== container.name);
       const absent: MissingObject = {
@@ -43,11 +44,16 @@ export async function ensureSlots(primary: PrimaryContext, repair: Repair): Prom
       });
     } else if (existing.plugin !== slot.plugin || existing.database !== slot.database) {
       const what = `slot ${slot.name} with the plugin ${slot.plugin}, in database ${slot.database}`;
-      await repair(what, async () => throwSlotMismatch(existing));
+      await repair(what, () => Promise.reject(new UserError(describeSlotMismatch(existing))));
     } else if (!existing.failover) {
       await repair(`slot ${slot.name}: enable synchronization to standbys`, () => enableFailover(slot, primary));
     }
   }
+}
+
+export async function readSlots(client: Client): Promise<ExistingSlot[]> {
+  const query = "select slot_name as name, plugin, database, failover from pg_replication_slots";
+  return (await client.query<ExistingSlot>(query)).rows;
 }
 
 async function createSlot({ name, plugin, database }: SlotSpec, { container, withClient }: PrimaryContext) {
@@ -73,8 +79,28 @@ async function ensurePublication(client: Client, name: string): Promise<void> {
   if (rows[0].present) return;
   const [publication, owner] = [name, rows[0].owner].map(pg.escapeIdentifier);
   await client.query(
-    `begin; create publication ${publication}; alter publication ${publication} owner to ${owner}; commit`,
+    `begin; create publication ${publication}; alter publication ${publication} owner to ${owner};
+     comment on publication ${publication} is '${createdWithSlot}'; commit`,
   );
+}
+
+/** The comment on a publication that `up` has created. Stored in databases. */
+const createdWithSlot = "created with the slot of this name";
+
+/** Drops the publication of a removed slot, unless a user has created it. Earlier releases left no comment, so an empty one counts too. */
+async function dropPublication(
+  { name, database }: SlotSpec,
+  { withClient }: PrimaryContext,
+  repair: Repair,
+): Promise<void> {
+  // In a dry run, the database may not exist yet.
+  if ((await withClient((client) => findExistingDatabases(client, [database]))).length === 0) return;
+  const query = `select from pg_publication p where pubname = $1 and coalesce(obj_description(oid, 'pg_publication') = $2,
+    not puballtables and oid not in (select prpubid from pg_publication_rel union select pnpubid from pg_publication_namespace))`;
+  await withClient(async (client) => {
+    if ((await client.query(query, [name, createdWithSlot])).rowCount === 0) return;
+    await repair(`remove publication ${name}`, () => client.query(`drop publication ${pg.escapeIdentifier(name)}`));
+  }, database);
 }
 
 /** How long to wait for a new slot to reach the standbys. A long transaction can delay that further, which `verify` reports. */
@@ -90,11 +116,8 @@ async function advanceSlot({ name, database }: SlotSpec, { withClient }: Primary
 
 const objectInUse = "55006";
 
-function throwSlotMismatch({ name, plugin, database }: ExistingSlot): never {
-  throw new UserError(
-    `Slot ${name} exists with the plugin ${plugin} in database ${database}, and neither can be changed. To replace the slot, declare it with \`remove: true\` first. Its CDC client then has to start over.`,
-  );
-}
+export const describeSlotMismatch = ({ name, plugin, database }: ExistingSlot): string =>
+  `Slot ${name} exists with the plugin ${plugin} in database ${database}, and neither can be changed. To replace the slot, declare it with \`remove: true\` first. Its CDC client then has to start over.`;
 
 /** Makes a client-created slot a failover slot. That needs an inactive slot, so its client is disconnected, and reconnects by itself. */
 async function enableFailover({ name, database }: SlotSpec, { container, withClient }: PrimaryContext) {

@@ -36,7 +36,7 @@ export const keys = {
         otherwise: "`database`",
       },
       remove: {
-        text: "`true` drops the slot, and its unread changes are lost.",
+        text: "`true` drops the slot, and the publication that was created with it. The unread changes are lost.",
         schema: booleanSchema,
         default: false,
       },

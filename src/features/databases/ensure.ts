@@ -4,12 +4,10 @@ import { loginRole, repairRoles } from "../../cluster/repairRoles.ts";
 import type { PrimaryContext, Repair } from "../../cluster/runtimeFeature.ts";
 import type { DatabaseSpec, RoleSpec } from "../../model/declaredObjects.ts";
 import { dropSlot } from "../../replication/subscription.ts";
-import { psqlCommand } from "../../util/commandLine.ts";
 import { lookUp } from "../../util/lookUp.ts";
-import { UserError } from "../../util/userError.ts";
 import { ensureDatabase } from "./create.ts";
+import { dropRole } from "./dropRole.ts";
 import { ensureExtensions } from "./extensions.ts";
-import { dependentObjectsStillExist } from "./extensionsInUse.ts";
 import { reconcileOwners } from "./ownership.ts";
 import { ensureRoles } from "./roles.ts";
 
@@ -70,51 +68,3 @@ async function dropRemoved(
     });
   }
 }
-
-async function dropRole(client: Client, { plan, container, withClient }: PrimaryContext, name: string): Promise<void> {
-  const role = pg.escapeIdentifier(name);
-  try {
-    // `up` may have granted CONNECT. Revoke and drop in one transaction, so that a role that cannot be dropped keeps it.
-    const granted = await client.query<{ revoke: string }>(
-      `select format('revoke connect on database %I from %s;', datname, $1::text) as revoke
-       from pg_database, aclexplode(datacl) where grantee = $1::text::regrole and privilege_type = 'CONNECT'`,
-      [role],
-    );
-    await client.query(`${granted.rows.map(({ revoke }) => revoke).join(" ")} drop role ${role}`);
-  } catch (error) {
-    const { code, message, detail } = error as pg.DatabaseError;
-    if (code !== dependentObjectsStillExist) throw error;
-    const { rows } = await client.query(
-      `select distinct datname as database, pg_get_userbyid(datdba) as owner from pg_shdepend
-         join pg_database on pg_database.oid in (dbid, case classid when 'pg_database'::regclass then objid end)
-       where refclassid = 'pg_authid'::regclass and refobjid = (select oid from pg_roles where rolname = $1)`,
-      [name],
-    );
-    const reassignCommands: string[] = [];
-    for (const { database, owner } of rows) {
-      const delegated = await withClient((db) => db.query<{ revoke: string }>(delegatedGrants, [role]), database);
-      const statements = [
-        ...delegated.rows.map(({ revoke }) => revoke),
-        // The role may own that database itself.
-        `reassign owned by ${role} to ${pg.escapeIdentifier(owner === name ? plan.owner : owner)}`,
-        `drop owned by ${role}`,
-      ];
-      reassignCommands.push(`\n  ${psqlCommand(container.commands.psql, database, statements)}`);
-    }
-    throw new UserError(
-      `Role ${name} can't be removed: ${detail ?? message}\nTo reassign its objects and revoke its privileges:${reassignCommands.join("")}`,
-    );
-  }
-}
-
-/** Revokes what roles other than an object's owner have granted to role $1. `drop owned` leaves that: only the grantor can revoke. */
-const delegatedGrants = `select distinct format('set role %s; revoke all%s on %s %s from %s cascade; reset role',
-      grantor::regrole, ' (' || quote_ident(attname) || ')', kind, (pg_identify_object(class, oid, 0)).identity, grantee::regrole) as revoke
-  from (select 'table', tableoid, oid, null::name, relowner, relacl from pg_class
-        union all select 'table', c.tableoid, c.oid, attname, relowner, attacl from pg_attribute join pg_class c on c.oid = attrelid where not attisdropped
-        union all select 'schema', tableoid, oid, null, nspowner, nspacl from pg_namespace
-        union all select 'routine', tableoid, oid, null, proowner, proacl from pg_proc
-        union all select 'type', tableoid, oid, null, typowner, typacl from pg_type
-        union all select 'database', tableoid, oid, null, datdba, datacl from pg_database where datname = current_database()
-       ) things (kind, class, oid, attname, owner, acl), aclexplode(acl)
-  where grantee = $1::text::regrole and grantor not in (owner, grantee)`;

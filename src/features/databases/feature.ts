@@ -77,7 +77,7 @@ export const keys = {
         otherwise: "no limit",
       },
       remove: {
-        text: "`true` drops the role and terminates its sessions. This fails while the role owns objects or has been granted privileges on them.",
+        text: "`true` drops the role and terminates its sessions. `up` refuses that while the role owns objects or has been granted privileges on them.",
         schema: booleanSchema,
         default: false,
       },

@@ -11,7 +11,7 @@ export const ddlPublication = "postgres_cluster";
 const managedComment = "declared in the stack config";
 
 /**
- * Reconciles publications with the stack file, in the caller's transaction, and checks that the application can still write and subscribers
+ * Creates or updates the declared publications, in the caller's transaction, and checks that the application can still write and subscribers
  * can apply its changes. Throws a UserError that names the publication's key in the stack file; a rollback then undoes everything.
  * `tolerated`: tables whose updates already fail, which is no reason to reject an edit.
  */
@@ -20,10 +20,8 @@ export async function reconcilePublications(
   { publications }: LogicalSpec,
   tolerated: readonly TableWithoutIdentity[],
 ): Promise<void> {
-  const { rows } = await client.query(
-    "select pubname as name, obj_description(oid, 'pg_publication') as comment from pg_publication",
-  );
-  if (!rows.some(({ name }) => name === ddlPublication)) {
+  const { rowCount } = await client.query("select from pg_publication where pubname = $1", [ddlPublication]);
+  if (rowCount === 0) {
     await client.query(`create publication ${ddlPublication} for table postgres_cluster.statements
       with (publish = 'insert')`);
   }
@@ -35,10 +33,6 @@ export async function reconcilePublications(
   await client.query("select postgres_cluster.identify_rows(to_regclass(name)) from unnest($1::text[]) name", [
     tolerated.map(({ table }) => table),
   ]);
-  for (const { name, comment } of rows) {
-    const declared = publications.some((each) => each.name === name);
-    if (comment === managedComment && !declared) await client.query(`drop publication ${pg.escapeIdentifier(name)}`);
-  }
   for (const [index, publication] of publications.entries()) {
     await withStackKey(`publications[${index}] (${publication.name})`, async () => {
       await syncPublication(client, publication, unsent);
@@ -47,6 +41,15 @@ export async function reconcilePublications(
   }
   const [conflict] = await findColumnConflicts(client, publications);
   if (conflict) throw new UserError(conflict);
+}
+
+/** Only once no subscriber reads them: a subscription cannot get past a change from a time at which one of its publications was missing. */
+export async function dropUndeclaredPublications(client: Client, { publications }: LogicalSpec): Promise<void> {
+  const { rows } = await client.query<{ name: string }>(
+    "select pubname as name from pg_publication where obj_description(oid, 'pg_publication') = $1 and pubname <> all($2)",
+    [managedComment, publications.map(({ name }) => name)],
+  );
+  for (const { name } of rows) await client.query(`drop publication ${pg.escapeIdentifier(name)}`);
 }
 
 /** Finds tables with different column lists for one subscriber. PostgreSQL accepts these, but replication fails at the next change. */

@@ -11,7 +11,12 @@ import { dryRunChanges } from "./dryRun.ts";
 import { installLogicalSchema } from "./install.ts";
 import type { LogicalSpec } from "./keys.ts";
 import { findOversizedRow } from "./largeRows.ts";
-import { findTablesWithoutIdentity, reconcilePublications, withStackKey } from "./publications.ts";
+import {
+  dropUndeclaredPublications,
+  findTablesWithoutIdentity,
+  reconcilePublications,
+  withStackKey,
+} from "./publications.ts";
 import {
   applyFile,
   groupIntoTransactions,
@@ -24,14 +29,26 @@ import {
 import { onPrimary, publicationsOf, type Subscriber, subscribersOf, subscriptionName } from "./subscriber.ts";
 import { readSubscriptionState } from "./subscriptionState.ts";
 import { reconcileSubscriber } from "./subscriptions.ts";
+import { markForResync } from "./tableSync.ts";
 
 /**
  * Reconciles the schema, publications and subscriptions with the stack file. Each step reads the current state first, so a run can be
- * interrupted at any point and the next run completes it.
+ * interrupted at any point and the next run completes it. `plan` lacks the nodes on unreachable hosts, which `fullPlan` has: such a
+ * subscriber keeps its slot and its publications.
  */
-export async function reconcileLogical(plan: ClusterPlan, spec: LogicalSpec, connections: Connections): Promise<void> {
+export async function reconcileLogical(
+  plan: ClusterPlan,
+  fullPlan: ClusterPlan,
+  connections: Connections,
+): Promise<void> {
+  const spec = plan.logical!;
+  const subscribers = subscribersOf(fullPlan);
   try {
     await reconcile(plan, spec, connections);
+    await onPrimary(plan, spec.publisher, connections, async (client) => {
+      await dropOrphanedSlots(client, subscribers);
+      if (subscribersOf(plan).length === subscribers.length) await dropUndeclaredPublications(client, spec);
+    });
   } catch (error) {
     // An out-of-memory crash can make any step fail, so report that as the cause.
     const row = await findOversizedRow(plan, connections);
@@ -99,7 +116,6 @@ async function reconcile(plan: ClusterPlan, spec: LogicalSpec, connections: Conn
       });
     }),
   );
-  await withSession(spec.publisher, ({ client }) => dropOrphanedSlots(client, subscribers));
 }
 
 /**
@@ -119,10 +135,7 @@ async function recordMissedChanges(
     say(`${node}: publication ${lostPublications.join(", ")} was dropped, so the replication slot is no longer usable`);
     await dropSlot(publisher, subscriptionName(node));
   }
-  await client.query(
-    `update postgres_cluster.copies set definition = definition || '{"operations": []}' where relation = any($1::text[]::regclass[])`,
-    [noLongerPublished],
-  );
+  await markForResync(client, noLongerPublished);
 }
 
 async function findUnappliedFiles(publisher: Client, files: readonly SchemaFile[]): Promise<readonly SchemaFile[]> {

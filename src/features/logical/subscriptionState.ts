@@ -11,7 +11,7 @@ export interface SubscriptionState {
   readonly isApplying: boolean;
   /** Whether the subscriber has ever synchronized a table. */
   readonly wasSubscribed: boolean;
-  /** Declared publications that the subscription uses, but that no longer exist on the publisher. */
+  /** Publications that the subscription uses, but that no longer exist on the publisher. */
   readonly lostPublications: readonly string[];
   readonly missingTables: readonly string[];
   /** Subscribed tables that are no longer published to this subscriber, so that it misses their changes. */
@@ -27,17 +27,19 @@ export async function readSubscriptionState(
   publisher: Client,
   subscriber: Client,
 ): Promise<SubscriptionState> {
-  const declared = [ddlPublication, ...publicationsOf(spec, node)];
-  const [onPublisher] = (await publisher.query(publisherQuery, [declared])).rows;
+  const query = "select subpublications as names from pg_subscription where subname = $1";
+  const subscribed = (await subscriber.query<{ names: string[] }>(query, [subscriptionName(node)])).rows[0]?.names;
+  // Until `up` has applied an edit, the subscription reads other publications than the declared ones.
+  const publications = subscribed ?? [ddlPublication, ...publicationsOf(spec, node)];
+  const [onPublisher] = (await publisher.query(publisherQuery, [publications])).rows;
   const [onSubscriber] = (await subscriber.query(subscriberQuery, [subscriptionName(node), onPublisher.tables])).rows;
-  const { enabled, isApplying, wasSubscribed, publications, missing, unpublished, copying } = onSubscriber;
+  const { enabled, isApplying, wasSubscribed, missing, unpublished, copying } = onSubscriber;
   const ddlCaughtUp = onPublisher.statement === onSubscriber.statement;
-  const isLost = (name: string) => publications?.includes(name) && !onPublisher.publications.includes(name);
   return {
     enabled,
     isApplying,
     wasSubscribed,
-    lostPublications: declared.filter(isLost),
+    lostPublications: subscribed?.filter((name) => !onPublisher.publications.includes(name)) ?? [],
     missingTables: ddlCaughtUp ? missing : [],
     noLongerPublished: ddlCaughtUp ? unpublished : [],
     copying,
@@ -59,7 +61,7 @@ const subscriberQuery = `
            exists (select from pg_stat_subscription where relid = srrelid) as "isRunning"
       from pg_subscription_rel join pg_subscription s on s.oid = srsubid
       join pg_class c on c.oid = srrelid join pg_namespace n on n.oid = relnamespace where subname = $1)
-  select ${lastStatement}, subenabled as enabled, subpublications as publications,
+  select ${lastStatement}, subenabled as enabled,
          exists (select from pg_stat_subscription join pg_stat_activity using (pid)
                   where subname = $1 and worker_type = 'apply' and backend_start < now() - interval '3 s') as "isApplying",
          exists (select from postgres_cluster.copies) as "wasSubscribed",

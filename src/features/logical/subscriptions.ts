@@ -13,6 +13,8 @@ import { publisherConninfo, type Subscriber, subscriptionName } from "./subscrib
 import { repairTables } from "./tableDrift.ts";
 import {
   ddlQueueTable,
+  findUncoveredTables,
+  markForResync,
   type PublishedTable,
   prepareTablesForSync,
   readPublishedTables,
@@ -145,6 +147,8 @@ async function setSubscribedPublications(subscriber: Subscriber): Promise<void> 
   const current: readonly string[] = rows[0].read;
   if (wanted.length === current.length && wanted.every((each) => current.includes(each))) return;
   if (wanted.some((each) => !current.includes(each))) {
+    // A table that moves from a remaining publication to a new one has been in none of the subscription's meanwhile.
+    await markForResync(local.client, await findUncoveredTables(subscriber, current));
     const barrier = `${name}_passing`;
     await withLockRetry(publisher, () =>
       publisher.client.query("select pg_create_logical_replication_slot($1, 'pgoutput', temporary => true)", [barrier]),

@@ -82,6 +82,23 @@ export async function reconcileSubscribedTables(subscriber: Subscriber): Promise
   if (outdated.length > 0) await resyncTables(subscriber, outdated);
 }
 
+/** Records that a subscriber has missed changes of these tables, so that `reconcileSubscribedTables` copies them again. */
+export async function markForResync(client: Client, tables: readonly string[]): Promise<void> {
+  await client.query(
+    `update postgres_cluster.copies set definition = definition || '{"operations": []}'
+      where relation in (select to_regclass(name) from unnest($1::text[]) name)`,
+    [tables],
+  );
+}
+
+/** The tables of which the declared publications have changes that the `current` ones lack. */
+export async function findUncoveredTables(subscriber: Subscriber, current: readonly string[]): Promise<string[]> {
+  const received = await readPublishedTables({ ...subscriber, publications: current });
+  const isCovered = ({ table, definition }: PublishedTable) =>
+    received.some((each) => each.table === table && !isOutdated(each.definition, definition));
+  return (await readPublishedTables(subscriber)).filter((each) => !isCovered(each)).map(({ table }) => table);
+}
+
 function isOutdated(copied: Definition, published: Definition): boolean {
   const selection = ({ columns, filter }: Definition) => JSON.stringify([columns, filter]);
   // The subscriber may have missed changes of an operation that was not published before.
@@ -123,12 +140,18 @@ export async function prepareTablesForSync(
     if (row === undefined) continue;
     const wasCopiedQuery = "select from postgres_cluster.copies where relation = $1::regclass";
     if ((await local.client.query(wasCopiedQuery, [table])).rowCount === 0) {
-      throw new UserError(`${node}: ${table} must be copied from the publisher, but already has local rows. If they are not needed, delete them and run \`up\` again:
-  ${psqlFor(container, plan, deleteFromSql(table))}`);
+      throw new UserError(describeLocalRows({ node, container, plan }, table));
     }
     await local.client.query("select postgres_cluster.copy_again($1)", [table]);
   }
 }
+
+export const describeLocalRows = (
+  { node, container, plan }: Pick<Subscriber, "node" | "container" | "plan">,
+  table: string,
+): string =>
+  `${node}: ${table} must be copied from the publisher, but already has local rows. If they are not needed, delete them and run \`up\` again:
+  ${psqlFor(container, plan, deleteFromSql(table))}`;
 
 export const ddlQueueTable = "postgres_cluster.statements";
 

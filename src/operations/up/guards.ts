@@ -1,9 +1,11 @@
 import type { Guards } from "../../cluster/guard.ts";
 import { allowListGuards } from "../../features/allowList/preflight.ts";
 import { backupGuards } from "../../features/backups/preflight.ts";
+import { slotGuards } from "../../features/cdc/preflight.ts";
 import { databaseGuards } from "../../features/databases/preflight.ts";
 import { drainGuards } from "../../features/drain/preflight.ts";
 import { loggingGuards } from "../../features/logging/preflight.ts";
+import { logicalGuards } from "../../features/logical/preflight.ts";
 import { siteGuards } from "../../features/sites/preflight.ts";
 import { tuningGuards } from "../../features/tuning/preflight.ts";
 import { lossGuards } from "../../reconcile/losses.ts";
@@ -28,6 +30,8 @@ export const guards: readonly Guards[] = [
   hostLossGuards,
   siteGuards,
   databaseGuards,
+  slotGuards,
+  logicalGuards,
   clusterGuards,
   previewGuards,
   lossGuards,
