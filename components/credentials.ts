@@ -65,10 +65,18 @@ export class Credentials extends pulumi.ComponentResource {
     const ca = this.createCa("ca", rotation.ca, previous);
     this.caCertificate = pulumi.concat(ca.certificate, previous?.certificate ?? "");
 
+    // pgBackRest matches a wildcard only with a name that is longer than the wildcard itself.
+    const shortNames = spec.nodes.flatMap(({ name }) => (name.length === 1 ? name : [])).sort();
     const certificate = this.createCertificate("certificate", ca, ["server_auth", "client_auth"], {
       subject: { commonName: "node" },
       // pgBackRest matches IP addresses against the DNS names.
-      dnsNames: [`*.${domain}`, "localhost", ...addresses, ...(dnsName ? [dnsName] : [])],
+      dnsNames: [
+        `*.${domain}`,
+        ...shortNames.map(internalHostName),
+        "localhost",
+        ...addresses,
+        ...(dnsName ? [dnsName] : []),
+      ],
       ipAddresses: [...new Set([...reachableAddresses(publishAddress), ...addresses])],
     });
     this.databaseHostFiles = { "tls/ca.crt": this.caCertificate, "tls/node.pem": certificate };

@@ -20,7 +20,7 @@ export async function postDeploy(): Promise<void> {
   provideCaFile(plan.stack, secrets.caCertificate);
   await using connections = new Connections();
   const recreateLost = isDataLossAllowed();
-  const report = await reconcileCluster(plan, secrets, requireEnv("IMAGE"), connections, recreateLost);
+  const report = await reconcileCluster(plan, secrets, requireEnv("IMAGE"), connections, { recreateLost });
   // The next preflight passes this value on as FOUND, so a failure makes the hooks run again.
   const found = report.ok ? requireEnv("FOUND") : "the last verification failed";
   await writeClusterRecord({ plan, spec, found });

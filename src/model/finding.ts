@@ -22,7 +22,7 @@ interface FindingDetails {
   /** Set if a plain `up` repairs the fault. Preflight then has Pulumi run the post-deploy hook, even if nothing was edited. */
   readonly repairedByUp?: true;
   /** Distinguishes kinds of fault within one check, where other code depends on the kind. */
-  readonly code?: "stalled" | "gap" | "dropped" | "vanished";
+  readonly code?: "stalled" | "gap" | "dropped" | "vanished" | "not begun";
   /** What does not work because of this fault. */
   readonly breaks?: readonly Dependency[];
   /** What has to work for this check to pass. Another fault that breaks one of these explains this one. */

@@ -7,10 +7,12 @@ import { containerOf, withoutUnreachableNodes } from "../docker/clusterContainer
 import type { Container } from "../docker/container.ts";
 import { describeContainerFailure } from "../docker/logErrors.ts";
 import { Shell } from "../docker/shell.ts";
+import { checkArchiving } from "../features/backups/checkArchiving.ts";
 import { reconcileDrainMark } from "../features/drain/mark.ts";
+import { withoutDrainedHosts } from "../features/drain/runtime.ts";
 import { reconcileLogical } from "../features/logical/reconcile.ts";
 import { refuseEmptyPrimarySite } from "../features/sites/emptySite.ts";
-import { groupByRootCause } from "../health/diagnose.ts";
+import { diagnose, groupByRootCause } from "../health/diagnose.ts";
 import { type Report, renderRemedies } from "../health/report.ts";
 import { readStatus } from "../health/status.ts";
 import { verify } from "../health/verify.ts";
@@ -26,14 +28,14 @@ import { applySettings, applySlotLimit } from "./applySettings.ts";
 
 /**
  * Applies the declared settings, roles and databases to every Patroni cluster of the stack, then verifies replication.
- * Idempotent, and safe to interrupt at any point.
+ * Idempotent, and safe to interrupt at any point. `isUnchanged`: nothing was deployed, so working backups need no new proof.
  */
 export async function reconcileCluster(
   fullPlan: ClusterPlan,
   secrets: Secrets,
   image: string,
   connections: Connections,
-  recreateLost: boolean,
+  { recreateLost, isUnchanged = false }: { readonly recreateLost: boolean; readonly isUnchanged?: boolean },
 ): Promise<Report> {
   await refuseEmptyPrimarySite(fullPlan);
   await reconcileDrainMark(fullPlan);
@@ -80,7 +82,12 @@ export async function reconcileCluster(
   );
   if (plan.logical) await reconcileLogical(plan, fullPlan, connections);
   recordData(plan.stack, plan.database);
-  return verify(fullPlan, secrets, connections);
+  const report = await verify(fullPlan, secrets, connections);
+  if (!report.ok || (isUnchanged && !report.findings.some(({ code }) => code === "not begun"))) return report;
+  const archiving = diagnose(fullPlan, await checkArchiving(await withoutDrainedHosts(fullPlan)));
+  if (archiving.every(({ ok }) => ok)) return { ...report, findings: [...report.findings, ...archiving] };
+  const findings = [...report.findings.filter(({ code }) => code !== "not begun"), ...archiving];
+  return { ...report, ok: false, findings, recovery: "New commits are not being backed up." };
 }
 
 /** Adds what `status` knows to the error of a cluster that does not come up. */

@@ -157,10 +157,12 @@ function examineLatest(
     return code ? finding : needing(finding, "writes");
   }
   const newest = backups.at(-1);
-  const underWay = isBackingUp(doing) ? `is under way: ${doing}` : `has not begun${doing ? `: ${doing}` : ""}`;
+  const underWay = isBackingUp(doing) ? `is under way: ${doing}` : "has not begun yet";
   if (newest === undefined) {
     const isOverdue = !isForUp && at - Date.parse(containers[container]?.since ?? "") > startUpMs;
-    if (!isOverdue || isBackingUp(doing)) return pass("backup", `the first backup ${underWay}`, label);
+    if (isBackingUp(doing)) return pass("backup", `the first backup ${underWay}`, label);
+    // `up` then finds out whether the backup can begin: see checkArchiving.ts.
+    if (!isOverdue) return { ...pass("backup", `the first backup ${underWay}`, label), code: "not begun" };
     const reason = fault ?? doing;
     const detail = `there is no backup, and none is running${reason ? `: ${reason}` : ""}`;
     return needing(fail("backup", detail, takeBackup, label), "writes");

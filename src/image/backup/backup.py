@@ -15,6 +15,7 @@
   backup probe STANZA            fails unless the repository can be read and written
   backup count                   prints the number of backups, without contacting a server
   backup flush STANZA            archives all WAL up to now
+  backup check STANZA            the same, after creating the stanza if necessary
   backup restore STANZA DATA …   restores into a new data directory; options go to pgBackRest; the last line is JSON
   backup at TIME COMMAND …       runs `stored` or `restore` on the bucket as it was at that time
 
@@ -42,7 +43,7 @@ from repository_host import switch_repository_host
 from restore import restore_server
 from restore_test import run_restore_test, serve_tests
 from schedule import read_schedule
-from take_backup import count_backups, flush_wal, forget_stanza, prepare_when_unlocked, take_backup
+from take_backup import check_archiving, count_backups, flush_wal, forget_stanza, prepare_when_unlocked, take_backup
 from verification import verify_if_pending
 from wal_retention import advance_archive_slots
 from window_record import clear_record
@@ -126,6 +127,8 @@ def main(command: str = "serve", *arguments: str) -> None:
         claim_repository(stanza, force=True)
         if read_state(stanza).get("code") in ("other cluster", "other folder"):
             write_state(stanza)  # clears the fault, so that the next attempt starts at once
+    elif command == "check":
+        check_archiving(*arguments)
     elif command == "flush":
         flush_wal(*arguments)
     elif command == "restore":

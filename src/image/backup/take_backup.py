@@ -1,5 +1,7 @@
 """Prepares a stanza, takes its backups, and deletes them."""
 
+import contextlib
+import fcntl
 import itertools
 import os
 import pathlib
@@ -10,7 +12,7 @@ import tempfile
 import threading
 import time
 
-from attempts import attempt, read_state, write_state
+from attempts import attempt, open_lock, read_state, write_state
 from direct_access import put_object, require_delete_permission, require_reachable
 from last_scan import record_scan
 from ownership import claim_repository
@@ -232,3 +234,12 @@ def flush_wal(stanza: str) -> None:
         connection.cursor().execute(f"set local synchronous_commit = local; {EMPTY_COMMIT}")
     connection.close()
     pgbackrest(stanza, "check", "--archive-timeout=20")
+
+
+def check_archiving(stanza: str) -> None:
+    """Raises Failure unless the servers can be backed up, and their WAL reaches the repository. Waits for no backup."""
+    # An attempt that has the lock prepares the stanza itself. Without one, the service may be busy with another stanza for hours.
+    with open_lock(stanza) as lock, contextlib.suppress(BlockingIOError):
+        fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        prepare_stanza(stanza, print, is_first_run=True)
+    flush_wal(stanza)

@@ -67,7 +67,7 @@ export async function startProgramCluster({
   // The restore has erased the record. A new value of `found` makes the next `pulumi up` run the hooks, even if this is interrupted.
   await writeClusterRecord({ plan, spec: source, found: `restored at ${new Date().toISOString()}` });
   await using connections = new Connections();
-  const report = await reconcileCluster(plan, secrets, image, connections, true);
+  const report = await reconcileCluster(plan, secrets, image, connections, { recreateLost: true });
   say(renderReport(report));
   return report.ok ? 0 : 1;
 }

@@ -335,7 +335,10 @@ const pruneEtcdMembers = (plan: ClusterPlan): Promise<void> =>
 /** Does the work of the post-deploy hook when Pulumi has not run it. */
 async function reconcileAndVerify(run: Run, { plan, secrets, image }: AppliedCluster): Promise<number> {
   await using connections = new Connections();
-  const report = await reconcileCluster(plan, secrets, image, connections, run.mayRecreate);
+  const report = await reconcileCluster(plan, secrets, image, connections, {
+    recreateLost: run.mayRecreate,
+    isUnchanged: true,
+  });
   writeStdout(`${renderReport(report)}\n`);
   if (!report.ok && run.extraArgs.length === 0) reportPostponed(run, true);
   return report.ok ? 0 : 1;
