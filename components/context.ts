@@ -2,6 +2,7 @@ import type * as command from "@pulumi/command";
 import type * as pulumi from "@pulumi/pulumi";
 import type { ClusterPlan } from "../src/model/clusterPlan.ts";
 import type { HostSpec } from "../src/model/clusterSpec.ts";
+import type { Rollout } from "../src/reconcile/rollout.ts";
 import type { Declaration } from "./declaration.ts";
 
 /** What every step of `PostgresCluster` knows about the cluster. */
@@ -16,6 +17,8 @@ export interface ClusterContext extends Pick<Declaration, "spec" | "secrets" | "
   readonly hosts: readonly Host[];
   /** The drift that preflight found. Every resource waits for this output, so none is created before preflight has passed. */
   readonly driftSummary: pulumi.Output<string>;
+  /** Decides when each container may be replaced. Undefined in a preview. */
+  readonly rollout: pulumi.Output<Rollout | undefined>;
   /** In a preview: what `up` would repair, and the impact of the edit. */
   readonly previewLines: pulumi.Output<readonly string[]>;
   /** Records the cluster's Docker Engine. Undefined if `hosts` is declared, since each Engine is then named explicitly. */

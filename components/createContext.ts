@@ -35,6 +35,7 @@ export function createContext(
     prefix: identity.prefix,
     driftSummary,
     previewLines: preflight.apply((result) => result.previewLines ?? []),
+    rollout: preflight.apply((result) => result.rollout),
     providerEnvironment,
     dockerHost: driftSummary.apply(() =>
       pulumi.output(providerEnvironment.DOCKER_HOST).apply((host) => host || undefined),

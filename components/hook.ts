@@ -7,7 +7,7 @@ interface Hook {
   readonly task?: string;
   readonly environment: Record<string, pulumi.Input<string>>;
   /** A shell command that runs instead of the task when the resource is created. */
-  readonly create?: string;
+  readonly create?: pulumi.Input<string>;
   /** A shell command that runs when the resource is deleted. */
   readonly remove?: string;
   /** A change of these replaces the resource. */

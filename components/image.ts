@@ -5,10 +5,11 @@ import type Docker from "dockerode";
 import { buildImage, type ImageBuild, imageNamePrefix, imageOf } from "../src/docker/buildImage.ts";
 import { engineAt } from "../src/docker/engine.ts";
 import { findImageToKeep, imageId } from "../src/docker/images.ts";
-import { withSni } from "../src/model/buildArgs.ts";
 import type { ContainerPlan } from "../src/model/clusterPlan.ts";
 import type { ClusterSpec } from "../src/model/clusterSpec.ts";
 import { otherVersionOf, versionOf } from "../src/model/postgres/versions.ts";
+import { imageVersionOf } from "../src/plan/containerArgs.ts";
+import { sufficesForPooler } from "../src/plan/containerShapes.ts";
 import { renewPool } from "../src/pulumi/programVariables.ts";
 import type { ClusterContext, Host } from "./context.ts";
 import { runHook } from "./hook.ts";
@@ -75,12 +76,7 @@ function copyImage(cluster: ClusterContext, resource: string, image: ImageBuild,
 
 export function chooseImage(spec: ClusterSpec, planned: ContainerPlan, host: Host, { main, otherVersion }: Images) {
   if (planned.staysConnected) return keepCurrentImage(spec, planned, host, main);
-  const other = otherVersionOf(spec);
-  if (other === undefined) return main;
-  if (planned.startsServers) return planned.startsServers === other ? otherVersion! : main;
-  const node = spec.nodes.find(({ name }) => name === planned.name);
-  // Other containers keep the older image until the upgrade is done, because replacing a proxy drops connections.
-  return (node ? node.postgres !== undefined : other < versionOf(spec)) ? otherVersion! : main;
+  return imageVersionOf(spec, planned) === versionOf(spec) ? main : otherVersion!;
 }
 
 /** For the pooler: newer packages alone do not justify disconnecting its clients. */
@@ -91,6 +87,5 @@ function keepCurrentImage(spec: ClusterSpec, { container }: ContainerPlan, host:
   const current = host.dockerHost.apply((address) =>
     findImageToKeep(container, imageNamePrefix(), address).catch(onError),
   );
-  const suffices = (image: string) => !spec.serverCertificate || image.includes(withSni);
-  return current.apply((image) => pulumi.output(image && suffices(image) ? image : newest));
+  return current.apply((image) => pulumi.output(image && sufficesForPooler(spec, image) ? image : newest));
 }

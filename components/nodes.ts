@@ -8,7 +8,7 @@ import { outputsOnly, preflightDrift } from "../src/pulumi/programVariables.ts";
 import { awaitEtcd } from "../src/reconcile/awaitEtcd.ts";
 import type { ClusterContext } from "./context.ts";
 import { createContainer, type Infrastructure } from "./createContainer.ts";
-import { runHook } from "./hook.ts";
+import { runHook, taskCommand } from "./hook.ts";
 import { hostOfContainer } from "./hosts.ts";
 import { abort, log } from "./runtime.ts";
 
@@ -18,7 +18,8 @@ export const createArbiters = (cluster: ClusterContext, infrastructure: Infrastr
 
 /**
  * Creates the PostgreSQL nodes. In an existing cluster they form a chain for rolling updates: the first node waits for
- * etcd, and each further one until its predecessor has rejoined. In a new cluster, all start at once.
+ * etcd, and each further one until its predecessor has rejoined. Nodes that serve nobody, such as new ones, wait only for
+ * etcd: the others may need them to take over. In a new cluster, all start at once.
  */
 export function createNodes(
   cluster: ClusterContext,
@@ -31,11 +32,19 @@ export function createNodes(
     : cluster.dockerHost.apply((address) => hasNodeContainers(plan.stack, address).catch(abort));
   const ifRolling = (resources: readonly pulumi.Resource[]) => exists.apply((yes) => (yes ? [...resources] : []));
   const containers: docker.Container[] = [];
-  let after = exists.apply((yes) =>
+  const afterEtcd = exists.apply((yes) =>
     yes ? onceEtcdIsHealthy(cluster, arbiters) : pulumi.output<pulumi.Resource[]>([]),
   );
+  let after = afterEtcd;
   for (const [index, node] of plan.nodes.entries()) {
-    const container = createContainer(cluster, infrastructure, node, after);
+    const previous = after;
+    const isEarly = cluster.rollout.apply((rollout) => rollout?.earlyNodes.includes(node.name) ?? false);
+    const container = createContainer(
+      cluster,
+      infrastructure,
+      node,
+      isEarly.apply((yes) => (yes ? afterEtcd : previous)),
+    );
     containers.push(container);
     const remaining = plan.nodes.slice(index + 1);
     if (remaining.length === 0) break;
@@ -46,9 +55,13 @@ export function createNodes(
       ENGINES: remaining.map((each) => hostOfContainer(cluster, each).docker ?? "").join(" "),
       ...hostOfContainer(cluster, node).environment,
     };
-    // On creation the hook does nothing: new nodes need not wait for each other.
-    const hook = { task: "await-joined", environment, create: ":" };
-    after = ifRolling([runHook(`${prefix}${node.name}-joined`, hook, { ...childOptions, dependsOn: [container] })]);
+    // New nodes need not wait for each other. But the hook is also new for an existing node that was the last in `nodes`.
+    const create = isEarly.apply((yes) => (yes ? ":" : taskCommand("await-joined")));
+    const dependsOn = pulumi.all([isEarly, previous]).apply(([yes, before]) => [container, ...(yes ? before : [])]);
+    const options = { ...childOptions, dependsOn, ignoreChanges: ["create"] };
+    after = ifRolling([
+      runHook(`${prefix}${node.name}-joined`, { task: "await-joined", environment, create }, options),
+    ]);
   }
   return containers;
 }

@@ -19,21 +19,26 @@ import {
 import { lostVolumes } from "../src/operations/up/targetGuards.ts";
 import { forecastUpgrade } from "../src/operations/upgrade/previewUpgrade.ts";
 import { compareDeclarations } from "../src/plan/changes/compare.ts";
-import { renderChanges } from "../src/plan/changes/review.ts";
+import { headline, renderChanges } from "../src/plan/changes/review.ts";
 import { imageBuildOnly, isDataLossAllowed, outputsOnly, preflightDrift } from "../src/pulumi/programVariables.ts";
 import { exportStackState, removeUntrackedObjects } from "../src/pulumi/recover.ts";
 import { readLastApplied } from "../src/reconcile/appliedCluster.ts";
 import { saveProgramArguments } from "../src/reconcile/programSpec.ts";
 import { restartContainersOrFail } from "../src/reconcile/restartContainers.ts";
+import type { Rollout } from "../src/reconcile/rollout.ts";
+import { beginRollout } from "../src/reconcile/rollout.ts";
 import { findForeignContainers, withForeign } from "../src/reconcile/stateMismatch.ts";
+import { recordUnfinished } from "../src/runtime/clusterRecord.ts";
 import { redact } from "../src/util/redact.ts";
 import { UserError } from "../src/util/userError.ts";
 import type { Identity, Survey } from "./declaration.ts";
-import { abort, isInline, log, qualifiedStackName } from "./runtime.ts";
+import { abort, isInline, isPartialUpdate, log, qualifiedStackName } from "./runtime.ts";
 
 interface PreflightOutcome {
   readonly driftSummary: string;
   readonly previewLines?: readonly string[];
+  /** Only in an update that may change containers. */
+  readonly rollout?: Rollout;
 }
 
 /**
@@ -49,8 +54,7 @@ export async function runPreflight(declared: Declared, identity: Identity, surve
       return { driftSummary: "" };
     }
     if (driftSummary === undefined) return await checkCluster(declared, identity, survey);
-    if (!pulumi.runtime.isDryRun()) await prepareDocker(declared);
-    return { driftSummary };
+    return { driftSummary, ...(!pulumi.runtime.isDryRun() && { rollout: await prepareUpdate(declared) }) };
   } catch (error) {
     const isExpected = error instanceof UserError || (error as NodeJS.ErrnoException).code;
     return isExpected ? abort(error as Error) : Promise.reject(error);
@@ -93,9 +97,10 @@ async function checkCluster(
   const { changes, driftSummary } = result;
   const state = await deployment.state;
   if (isPreview) {
-    const risks = changes ? await findRisks(plan, changes) : [];
+    const risks = changes ? await findRisks(result.running!, changes) : [];
     const all = changes && withForeign(changes, plan, await findForeignContainers(plan, state));
     return showImpact(plan, driftSummary, [
+      all?.list.length ? headline({ stack: plan.stack, nodes: plan.nodes.length, changes: all, texts: [] }) : "",
       ...replacements,
       ...describeDrift(result),
       all ? renderChanges(all) : "",
@@ -105,8 +110,7 @@ async function checkCluster(
   await removeUntrackedObjects(plan.stack, await findReachableEngines(plan), state);
   // Nodes without a record of their declaration come from a much earlier release. The `up` command takes those over.
   const isCurrentFormat = changes !== undefined || !(await anyHostHasNodeContainers(plan));
-  if (isCurrentFormat) await prepareDocker(declared);
-  return { driftSummary };
+  return { driftSummary, ...(isCurrentFormat && { rollout: await prepareUpdate(declared) }) };
 }
 
 function describeReplacements(old: ClusterPlan, { machines }: Survey): string[] {
@@ -153,8 +157,11 @@ function describePostponedChecks(
 These checks wait for \`pulumi up\`, which runs them before it changes the cluster: those values, the Docker Engines, free ports, disk space, drift, and the effect of other edits on existing data.`;
 }
 
-async function prepareDocker({ plan, spec }: Declared): Promise<void> {
+async function prepareUpdate({ plan, spec }: Declared): Promise<Rollout> {
+  const say = (line: string) => void log("info", line);
   if (!isMultiHost(spec)) await refuseUnavailableNetwork(plan.network, spec.subnet);
   await restoreImageTags(plan);
-  await restartContainersOrFail(plan, (line) => void log("info", line));
+  await restartContainersOrFail(plan, say);
+  await recordUnfinished({ plan, spec });
+  return beginRollout({ plan, spec }, { say, isPartial: await isPartialUpdate(plan) });
 }

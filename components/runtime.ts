@@ -1,5 +1,10 @@
 import * as pulumi from "@pulumi/pulumi";
+import { findUnreachableHosts } from "../src/docker/clusterContainers.ts";
+import type { ClusterPlan } from "../src/model/clusterPlan.ts";
+import { withClientHosts } from "../src/model/clusterPlan.ts";
 import { printable } from "../src/util/output.ts";
+import type { ProcessInfo } from "../src/util/processes.ts";
+import { listProcesses } from "../src/util/processes.ts";
 import { redact } from "../src/util/redact.ts";
 
 /** Whether the program runs in a unit test with Pulumi's mocks, without a Pulumi engine. */
@@ -25,4 +30,28 @@ export async function abort({ message }: Error): Promise<never> {
 export function qualifiedStackName(): string {
   const [organization, stack] = [pulumi.getOrganization(), pulumi.getStack()];
   return organization === "organization" && !isInline() ? stack : `${organization}/${pulumi.getProject()}/${stack}`;
+}
+
+/** The Pulumi CLI that runs this program: an ancestor of this process, or its child if the program is inline. */
+export function findPulumiProcess(): ProcessInfo | undefined {
+  const all = listProcesses();
+  const isPulumi = ({ args: [program = ""] }: ProcessInfo) => /(^|\/)pulumi$/.test(program);
+  if (isInline()) {
+    const isOfStack = ({ args }: ProcessInfo) => args.some((each) => each.split("/").at(-1) === pulumi.getStack());
+    return all.find((each) => each.parent === process.pid && isPulumi(each) && isOfStack(each));
+  }
+  const findFrom = (pid: number): ProcessInfo | undefined => {
+    const found = all.find((each) => each.pid === pid);
+    return !found || isPulumi(found) ? found : findFrom(found.parent);
+  };
+  return findFrom(process.ppid);
+}
+
+/** Whether Pulumi may skip containers, apart from those of unreachable hosts. Its SDK does not tell a program. */
+export async function isPartialUpdate(plan: ClusterPlan): Promise<boolean> {
+  const args = findPulumiProcess()?.args ?? [];
+  if (args.some((each) => /^(-t|--target|--continue-on-error)/.test(each))) return true;
+  return (
+    args.some((each) => each.startsWith("--exclude")) && (await findUnreachableHosts(withClientHosts(plan))).size === 0
+  );
 }

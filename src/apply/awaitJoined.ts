@@ -17,7 +17,7 @@ import { UserError } from "../util/userError.ts";
 const joinTimeoutMs = 300_000;
 
 /**
- * The gate of a rolling update: after a node's container was replaced, waits until the node has rejoined the cluster, so that the
+ * In a rolling update: after a node's container was replaced, waits until the node has rejoined the cluster, so that the
  * next one may go down. Does not wait if the node may need the remaining nodes to rejoin: when none of them is running, or when
  * it has no usable data and there is no primary to clone from.
  */

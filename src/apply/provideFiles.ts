@@ -6,7 +6,7 @@ import { compareFiles, isBackupSecret, recordLoadedFiles, replaceFiles } from ".
 import { nodeNameParameter } from "../cluster/config/patroni.ts";
 import { filterRunning, reloadContainers } from "../cluster/config/reload.ts";
 import { defaultParameters } from "../cluster/config/settings.ts";
-import { findRemovedNodes, prepareNodeRemoval } from "../cluster/nodes/removeNode.ts";
+import { findRemovedNodes } from "../cluster/nodes/removeNode.ts";
 import { validateSettings } from "../cluster/nodes/validateSettings.ts";
 import { findNewestNodes, hasUsableData } from "../cluster/nodes/volumes.ts";
 import { refuseInvalidCertificate, refuseUntrustedCertificate } from "../cluster/pki/certificates.ts";
@@ -84,7 +84,6 @@ export async function provideFiles(): Promise<void> {
   const removedNodes = await findRemovedNodes(stack, present, allNodes);
   // A removed node keeps its files: it runs until Pulumi deletes its container, at the end of `up`.
   const stale = present.filter((path) => !wanted.includes(path) && !removedNodes.includes(path.split("/")[0]!));
-  for (const node of removedNodes) await prepareNodeRemoval(stack, node, allNodes);
   await tryParameters(stack, nodes, new Set(changed.map(({ path }) => path)));
   if (stale.length > 0) await job.run(["rm", "-f", ...stale.map((path) => `${paths.config}/${path}`)]);
   await replaceFiles(job, [...changed, ...links]);

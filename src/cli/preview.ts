@@ -9,8 +9,8 @@ import { checkEdit, checkTarget, describeDrift, errorFor, findRisks } from "../o
 import { explainUnexpectedReplacements } from "../operations/up/replacements.ts";
 import { lostVolumes } from "../operations/up/targetGuards.ts";
 import { forecastUpgrade } from "../operations/upgrade/previewUpgrade.ts";
-import { withReplacedContainers } from "../plan/changes/codeChanges.ts";
 import { compareDeclarations } from "../plan/changes/compare.ts";
+import { withReplacedContainers } from "../plan/changes/containerImpact.ts";
 import {
   type ChangedText,
   changedLines,
@@ -108,8 +108,8 @@ async function previewChanges({ stack, format, diff, rest }: PreviewOptions): Pr
     checked.losses,
   );
   const drift = describeDrift(checked);
-  const risks = applied ? await findRisks(applied.plan, changes) : [];
-  const now = applied ? await describeCurrentState(applied.plan, [...drift, ...risks]) : [];
+  const risks = checked.running ? await findRisks(checked.running, changes) : [];
+  const now = applied ? await describeCurrentState(checked.running ?? applied.plan, [...drift, ...risks]) : [];
   const count = new Set(steps.map(({ urn }) => urn)).size; // a refresh lists each resource a second time
   const notes = [
     !applied && !isNew && "the first `up` did not complete: the next one resumes it",

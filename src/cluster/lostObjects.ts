@@ -28,8 +28,8 @@ export async function createUnlessLost(
   create: () => Promise<unknown>,
 ): Promise<void> {
   const { name, contents, recovery } = missing;
-  const last = primary.servesClients ? await primary.lastApplied() : undefined;
-  if (last === undefined || !missing.isDeclaredIn(last)) return repair(`create ${name}`, create);
+  const specs = primary.servesClients ? await primary.appliedSpecs() : [];
+  if (specs.length === 0 || !specs.every(missing.isDeclaredIn)) return repair(`create ${name}`, create);
   const detail = `${name} existed after the last \`up\`, and is gone, with ${contents}`;
   const recreate = `${commandLine("up")} --stack ${primary.plan.stack} --allow-data-loss`;
   const remedy = `${recovery ? `${recovery}. Or create` : "create"} it again without ${contents}: \`${recreate}\``;

@@ -35,8 +35,8 @@ export interface PrimaryContext {
   /** Runs `work` as superuser, in `database` (by default `postgres`). */
   withClient<T>(work: (client: Client) => Promise<T>, database?: string): Promise<T>;
   readonly connections: Connections;
-  /** What the last `up` declared; undefined before the first one, and after `destroy`. */
-  lastApplied(): Promise<ClusterSpec | undefined>;
+  /** What the last finished `up` and any later ones declared. Empty before the first one has finished. */
+  appliedSpecs(): Promise<readonly ClusterSpec[]>;
   /** By role. Empty in a dry run without secrets. */
   readonly passwords: Readonly<Record<string, string>>;
   /** Whether declared objects that were lost may be created again, empty. */

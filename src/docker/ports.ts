@@ -25,18 +25,17 @@ export const publishAddressRemedy = "give the machine that address, or edit publ
 
 /**
  * Throws a UserError if the stack's ports could not be published on `host`. Docker would report that only after
- * creating everything else and removing the old containers. `ownBindings`: the ports that the stack's containers
- * already publish.
+ * creating everything else and removing the old containers. The ports of the stack's own containers count as free.
  */
-export async function refuseUnavailablePorts(
-  plan: ClusterPlan,
-  host: HostSpec,
-  ownBindings: readonly PortBinding[] = [],
-): Promise<void> {
+export async function refuseUnavailablePorts(plan: ClusterPlan, host: HostSpec): Promise<void> {
   const ports = plan.containers.filter((each) => each.host === host.name).flatMap((each) => each.ports);
-  if (host.name) await refuseUsedPorts(engineAt(host.docker), plan.stack, ports, host.name);
-  else await refuseUnavailableLocalPorts(plan, ports, ownBindings);
+  if (host.name) return refuseUsedPorts(engineAt(host.docker), plan.stack, ports, host.name);
+  const own = await engineAt().listContainers({ filters: { label: [`${labels.stack}=${plan.stack}`, labels.node] } });
+  await refuseUnavailableLocalPorts(plan, ports, own.flatMap(bindingsOf));
 }
+
+const bindingsOf = ({ Ports }: Docker.ContainerInfo): PortBinding[] =>
+  Ports.map(({ IP = "", PublicPort }) => ({ HostIp: IP, HostPort: `${PublicPort}` }));
 
 export async function refuseUnavailableLocalPorts(
   { publishAddress }: Pick<ClusterPlan, "publishAddress">,
@@ -62,10 +61,9 @@ export async function refuseUnavailableLocalPorts(
  */
 async function refuseUsedPorts(engine: Docker, stack: string, ports: readonly PortPlan[], host: string): Promise<void> {
   const others = (await engine.listContainers()).filter(({ Labels }) => Labels[labels.stack] !== stack);
-  for (const { Names, Ports } of others) {
-    const bindings = Ports.map(({ IP = "", PublicPort }) => ({ HostIp: IP, HostPort: `${PublicPort}` }));
-    const taken = ports.find((each) => bindings.some(conflictsWith(each)));
-    if (taken) throwPortTaken(taken, ` of host ${host}, by the container ${Names[0]?.slice(1)}`);
+  for (const other of others) {
+    const taken = ports.find((each) => bindingsOf(other).some(conflictsWith(each)));
+    if (taken) throwPortTaken(taken, ` of host ${host}, by the container ${other.Names[0]?.slice(1)}`);
   }
 }
 

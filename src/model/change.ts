@@ -32,6 +32,7 @@ export const costs = {
   migration: "schema migration in one transaction, which waits for locks for up to 0.5 s at a time",
   remove: "the container is removed and its data volume is kept; if the node is the primary, a switchover comes first",
   create: "a new cluster",
+  service: "a container without clients is replaced or removed; no downtime",
   inPlace: "changed in place; no downtime",
   reload: "reload; no downtime",
 } as const;

@@ -163,12 +163,7 @@ export class Patroni {
    * also "streaming" while still connected to the old primary. Empty if the leader does not respond.
    */
   async streamingStandbys(leader: string): Promise<readonly string[]> {
-    const response = await this.request(leader, "GET", "/health");
-    if (response?.status !== 200) return [];
-    const { replication = [] }: { replication?: readonly { application_name: string; state: string }[] } = JSON.parse(
-      response.body,
-    );
-    return replication.filter(({ state }) => state === "streaming").map(({ application_name }) => application_name);
+    return listStreamingStandbys(this.container(leader));
   }
 
   /**
@@ -252,6 +247,16 @@ export class Patroni {
       if (response !== undefined && response.status < 500) yield { ...response, node };
     }
   }
+}
+
+/** See `Patroni.streamingStandbys`. */
+export async function listStreamingStandbys(leader: Container): Promise<readonly string[]> {
+  const response = await requestPatroni(leader, "GET", "/health");
+  if (response?.status !== 200) return [];
+  const { replication = [] }: { replication?: readonly { application_name: string; state: string }[] } = JSON.parse(
+    response.body,
+  );
+  return replication.filter(({ state }) => state === "streaming").map(({ application_name }) => application_name);
 }
 
 /**

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { projectName } from "../model/clusterSpec.ts";
 import { commandLine, shellQuote } from "../util/commandLine.ts";
 import { readJsonFile } from "../util/jsonFile.ts";
+import { readProcessFile } from "../util/processes.ts";
 import { say } from "../util/progress.ts";
 import { ifFileExists } from "../util/project.ts";
 import { UserError } from "../util/userError.ts";
@@ -103,14 +104,7 @@ export function listPulumiProcesses(): readonly PulumiProcess[] | undefined {
 
 /** proc_pid_status(5): `NSpid` lists the pids; proc_pid_stat(5): field 22 is the start in clock ticks after boot. */
 function readPulumiProcess(id: string, bootSeconds: number): PulumiProcess[] {
-  const read = (file: string) => {
-    try {
-      return readFileSync(`/proc/${id}/${file}`, "utf8");
-    } catch (error) {
-      if (["ENOENT", "ESRCH"].includes((error as NodeJS.ErrnoException).code ?? "")) return ""; // the process has just exited
-      throw error;
-    }
-  };
+  const read = (file: string) => readProcessFile(id, file);
   const status = read("status");
   if (!/^Name:\tpulumi$/m.test(status) || /^State:\t[ZX]/m.test(status)) return []; // Z: killed, but not yet reaped
   const stat = read("stat");

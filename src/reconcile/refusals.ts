@@ -51,8 +51,8 @@ export const clusterGuards: Guards = {
       const shortage = await findDiskShortage(applied.plan, plan);
       return refuseIf(shortage && `There is ${shortage}.`);
     }),
-    editGuard("whether passwords can be rotated", async ({ applied, spec, faults }) => {
-      const { passwords } = applied.spec.rotation;
+    editGuard("whether passwords can be rotated", async ({ applied, unfinished = [], spec, faults }) => {
+      const passwords = Math.max(...[applied, ...unfinished].map((each) => each.spec.rotation.passwords));
       if (spec.rotation.passwords <= passwords) return pass();
       const blocking = (await faults).filter(({ repairedByUp }) => !repairedByUp);
       return refuseIf(checkPasswordRotation(blocking, passwords));

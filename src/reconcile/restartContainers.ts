@@ -70,9 +70,7 @@ export async function restartContainers(
 export async function refusePortConflicts(plan: ClusterPlan): Promise<undefined> {
   const unreachableHosts = await findUnreachableHosts(plan);
   for (const host of plan.hosts.filter(({ name }) => !unreachableHosts.has(name))) {
-    const planned = plan.containers.filter((each) => each.host === host.name);
-    const inspected = await Promise.all(planned.map(({ name }) => containerOf(plan, name).inspect()));
-    await refuseUnavailablePorts(plan, host, inspected.flatMap(boundPorts));
+    await refuseUnavailablePorts(plan, host);
   }
 }
 
@@ -139,8 +137,7 @@ export async function restartOnHost(
   const existing = inspected.flatMap(({ name, info }) =>
     info ? [{ name, info, aliases: containerPlanOf(plan, name).aliases, handle: docker.getContainer(info.Id) }] : [],
   );
-  const ports = existing.flatMap(({ info }) => boundPorts(info));
-  await refuseUnavailablePorts(plan, host, ports);
+  await refuseUnavailablePorts(plan, host);
   const networks = await docker.listNetworks({ filters: { name: [plan.network] } });
   const id = networks.find(({ Name }) => Name === plan.network)?.Id;
   if (id === undefined && existing.length > 0) {

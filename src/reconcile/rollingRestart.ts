@@ -22,8 +22,11 @@ export async function restartPending(patroni: Patroni, connections: Connections)
   }
 }
 
+/** Leaves out the nodes that are no longer declared, which run until the end of `up`. */
 export async function listPendingRestarts(patroni: Patroni): Promise<readonly Member[]> {
-  return ((await patroni.members()) ?? []).filter(({ pending_restart }) => pending_restart);
+  return ((await patroni.members()) ?? []).filter(
+    ({ name, pending_restart }) => pending_restart && patroni.scope.nodes.includes(name),
+  );
 }
 
 /** Until a standby has replayed the primary's restart, Patroni starts that standby with the old limits from its control file. */

@@ -2,7 +2,7 @@ import { pass, refuse, type TargetContext, type Verdict } from "../cluster/guard
 import { engineOf, findReachableEngines, findUnreachableHosts } from "../docker/clusterContainers.ts";
 import type { Changes, Declared } from "../model/change.ts";
 import { allContainers, type ClusterPlan, type ContainerPlan, dockerCommandOnHost } from "../model/clusterPlan.ts";
-import { withReplacedContainers } from "../plan/changes/codeChanges.ts";
+import { withReplacedContainers } from "../plan/changes/containerImpact.ts";
 import { compareWithState, otherProjectAdvice } from "../pulumi/recover.ts";
 import { adoptAdvice, lostStateAdvice } from "../pulumi/stack.ts";
 import type { RecordedResource, StackState } from "../pulumi/state.ts";

@@ -1,4 +1,5 @@
 import { statSync } from "node:fs";
+import { isDeepStrictEqual } from "node:util";
 import { clusterRecordCopyOf } from "../cluster/dataRecord.ts";
 import type { Container } from "../docker/container.ts";
 import { readHostRecords, writeHostRecord } from "../docker/hostRecord.ts";
@@ -22,6 +23,8 @@ export interface ClusterRecord extends Declared {
   readonly found: string;
   /** In milliseconds since the epoch. An earlier release did not record it. */
   readonly writtenAt?: number;
+  /** The declarations that an `up` has begun to apply since. */
+  readonly unfinished?: readonly Declared[];
 }
 
 /** The sync includes Docker's own files of new containers and images, which Docker does not sync. */
@@ -31,6 +34,24 @@ export async function writeClusterRecord({ plan, spec, found }: ClusterRecord): 
   const text = JSON.stringify({ ...specEnvironment(spec), FOUND: found, WRITTEN_AT: `${Date.now()}` });
   await writeHostRecord(plan, record, text);
   replaceFile(clusterRecordCopyOf(plan.stack), text);
+}
+
+/** Adds an edit to the record before its first change. The post-deploy hook then writes a record without it. */
+export async function recordUnfinished({ plan, spec }: Declared): Promise<void> {
+  const last = await findClusterRecord({ plan });
+  if (!last) return;
+  const [applied, ...unfinished] = [last, ...(last.unfinished ?? [])].map((each) => specEnvironment(each.spec));
+  const edited = specEnvironment(specFromEnvironment(specEnvironment(spec))); // in the form in which a record is read
+  if ([applied, ...unfinished].some((each) => isDeepStrictEqual(each, edited))) return;
+  // With a new FOUND, the hooks run again even if the edit is reverted.
+  const found = `an edit was begun at ${new Date().toISOString()}`;
+  const text = JSON.stringify({
+    ...applied,
+    UNFINISHED: [...unfinished, edited],
+    FOUND: found,
+    WRITTEN_AT: `${Date.now()}`,
+  });
+  await writeHostRecord(plan, { file: record.file }, text);
 }
 
 /** Undefined if the cluster does not exist, or an earlier release created it. The arbiter need not be running. */
@@ -48,22 +69,28 @@ export async function findClusterRecord({ plan }: Pick<Declared, "plan">): Promi
 
 function parseClusterRecord(stack: string, arbiter: string, text: string): ClusterRecord {
   const environment = JSON.parse(text);
-  const spec = specFromEnvironment(environment);
-  const invalid = findInvalidValue(spec, stack);
-  if (invalid) throw new UserError(describeTampering(`The cluster record in ${arbiter}`, invalid));
-  const writtenAt = Number(environment.WRITTEN_AT ?? 0);
-  return { spec, plan: planCluster(spec), found: environment.FOUND ?? "", writtenAt };
+  const parse = (variables: Record<string, string>): Declared => {
+    const spec = specFromEnvironment(variables);
+    const invalid = findInvalidValue(spec, stack);
+    if (invalid) throw new UserError(describeTampering(`The cluster record in ${arbiter}`, invalid));
+    return { spec, plan: planCluster(spec) };
+  };
+  const { FOUND: found = "", WRITTEN_AT = 0, UNFINISHED = [] } = environment;
+  return { ...parse(environment), found, writtenAt: Number(WRITTEN_AT), unfinished: UNFINISHED.map(parse) };
 }
 
 /** When this checkout last wrote a record; undefined if it never has. */
 export const readLastRecordTime = (stack: string): number | undefined =>
   statSync(clusterRecordCopyOf(stack), { throwIfNoEntry: false })?.mtimeMs;
 
-/** What the last `up` declared for the existing data, even if the cluster has been destroyed or has lost etcd's volume since. */
-export async function findLastAppliedSpec(plan: ClusterPlan): Promise<ClusterSpec | undefined> {
+/**
+ * What the last finished `up` and any later ones declared for the existing data, even if the cluster has been destroyed or has
+ * lost etcd's volume since.
+ */
+export async function findAppliedSpecs(plan: ClusterPlan): Promise<ClusterSpec[]> {
   const record = await findClusterRecord({ plan });
-  if (record) return record.spec;
+  if (record) return [record, ...(record.unfinished ?? [])].map(({ spec }) => spec);
   const remedy = "remove the file; `up` then creates any missing database empty";
   const copy = readJsonFile<Record<string, string>>(clusterRecordCopyOf(plan.stack), remedy);
-  return copy && specFromEnvironment(copy);
+  return copy ? [specFromEnvironment(copy)] : [];
 }

@@ -6,7 +6,7 @@ import { ensureDatabase } from "../features/databases/create.ts";
 import { type ClusterPlan, isClientScope, type ScopePlan } from "../model/clusterPlan.ts";
 import type { Secrets } from "../model/secrets.ts";
 import type { Connections } from "../postgres/connections.ts";
-import { findLastAppliedSpec } from "./clusterRecord.ts";
+import { findAppliedSpecs } from "./clusterRecord.ts";
 import { runtimeFeatures } from "./runtimeFeatures.ts";
 
 /** Reconciles one Patroni cluster with the stack file: etcd members, roles, databases, and the objects of each feature. */
@@ -27,7 +27,7 @@ export async function reconcilePrimary(
     withClient: (work, database) => connections.use(container, work, database),
     connections,
     passwords: secrets?.roles ?? {},
-    lastApplied: () => findLastAppliedSpec(plan),
+    appliedSpecs: () => findAppliedSpecs(plan),
     recreateLost,
   };
   if (primary.servesClients) await removeStaleEtcdMembers(plan, repair);

@@ -125,8 +125,8 @@ What to do: free space on the primary's disk, or raise \`max_slot_wal_keep_size\
 }
 
 /**
- * Switches over if a node that is being removed has become the primary again, as it can while a remaining node's
- * container is replaced. The proxy routes no client to it, so this does not wait for new nodes.
+ * Switches over if a node that is being removed has become the primary again, as it can if a remaining node
+ * fails meanwhile. The proxy routes no client to it, so this does not wait for new nodes.
  */
 async function switchFromRemovedNode(plan: ClusterPlan, { scope }: Patroni, members: readonly Member[]): Promise<void> {
   const removed = members.find(isRunningPrimary)?.name;

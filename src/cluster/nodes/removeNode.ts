@@ -1,11 +1,9 @@
-import { Container } from "../../docker/container.ts";
+import type { Container } from "../../docker/container.ts";
 import { describeError } from "../../docker/describeError.ts";
-import type { PortBinding } from "../../docker/ports.ts";
-import type { NodePlan } from "../../model/clusterPlan.ts";
+import type { ClusterPlan, NodePlan } from "../../model/clusterPlan.ts";
 import { type Member, requestPatroni } from "../../postgres/patroni.ts";
 import { runsAsPrimary } from "../../postgres/readings.ts";
 import { commandLine } from "../../util/commandLine.ts";
-import { say } from "../../util/progress.ts";
 import { UserError } from "../../util/userError.ts";
 import { filterRunning } from "../config/reload.ts";
 import { refuseLossySwitchover, switchOver } from "./switchover.ts";
@@ -22,28 +20,12 @@ export async function findRemovedNodes(
   return running.map(({ name }) => name);
 }
 
-/**
- * Prepares a node's removal. If it is the primary, switches over to a remaining node before the proxy drops it. Also
- * stops it if another node needs its ports, because Pulumi removes the container only at the end. With several hosts, a
- * node's ports depend on its position among the nodes of its host.
- */
-export async function prepareNodeRemoval(stack: string, removed: string, nodes: readonly NodePlan[]): Promise<void> {
-  const container = new Container(`${stack}-${removed}`);
-  await switchOverBeforeRemoval(container, stack, removed, nodes);
-  const onHost = nodes.filter(({ host }) => host !== undefined && host === process.env.HOST);
-  const neededPorts = onHost.flatMap(({ published = {} }) => Object.values(published));
-  const bindings: Record<string, PortBinding[]> = (await container.inspect())?.HostConfig.PortBindings ?? {};
-  if (!Object.values(bindings).some((all) => all.some(({ HostPort }) => neededPorts.includes(Number(HostPort)))))
-    return;
-  say(`removing ${removed}: stopping it now, because another node needs its ports`);
-  await container.handle.stop();
-}
-
-async function switchOverBeforeRemoval(
+/** Prepares a node's removal. If it is the primary, switches over to a remaining node before the proxy drops it. */
+export async function prepareNodeRemoval(
   container: Container,
-  stack: string,
   removed: string,
-  nodes: readonly NodePlan[],
+  { stack, nodes }: ClusterPlan,
+  say: (line: string) => void,
 ): Promise<void> {
   const status = await requestPatroni(container, "GET", "/patroni");
   // The clone may be what fills the disk, and Pulumi removes the container only at the end.

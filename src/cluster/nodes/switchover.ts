@@ -53,7 +53,7 @@ export async function switchOver(
  * In mode quorum, a standby can be promoted only a second or two after it has begun to stream, which matters right
  * after another switchover. If no standby qualifies in time, Patroni's refusal gives the reason.
  */
-async function awaitQuorumStandby(primary: Container, candidate: string | undefined): Promise<void> {
+export async function awaitQuorumStandby(primary: Container, candidate: string | undefined): Promise<void> {
   const settings = await requestPatroni(primary, "GET", "/config");
   if (settings?.status !== 200 || JSON.parse(settings.body).synchronous_mode !== "quorum") return;
   const isCandidate = ({ name, role }: Member) => name === (candidate ?? name) && role === "quorum_standby";

@@ -21,10 +21,10 @@ import { gather } from "../../health/gather.ts";
 import type { Change, Changes } from "../../model/change.ts";
 import type { ClusterPlan } from "../../model/clusterPlan.ts";
 import type { Finding } from "../../model/finding.ts";
-import { compareDeclarations } from "../../plan/changes/compare.ts";
+import { compareDeployed } from "../../plan/changes/compareDeployed.ts";
 import { Connections } from "../../postgres/connections.ts";
 import { readLastApplied } from "../../reconcile/appliedCluster.ts";
-import { withCurrentSettings } from "../../reconcile/currentState.ts";
+import { locateNodes, readDeployedCluster } from "../../reconcile/currentState.ts";
 import { findLossesOnPrimaries } from "../../reconcile/losses.ts";
 import { type ClusterRecord, findClusterRecord } from "../../runtime/clusterRecord.ts";
 import { Refusal, UserError } from "../../util/userError.ts";
@@ -34,6 +34,8 @@ import { guards } from "./guards.ts";
 export interface PreflightResult extends GuardOutcome {
   /** The edit's impact on the running cluster; undefined if there is no cluster, or no record of how it was applied. */
   readonly changes?: Changes;
+  /** The plan by which the existing nodes are found. Set together with `changes`. */
+  readonly running?: ClusterPlan;
   /** Data that exists only on a primary whose container will be replaced or removed. */
   readonly losses: readonly Change[];
   /** The faults that `up` repairs. */
@@ -86,7 +88,7 @@ export async function checkEdit(deployment: Deployment): Promise<PreflightResult
     outcome = await runGuards(list, { ...base, edit });
     if (!record || !edit) return { ...outcome, ...noImpact };
     const [losses, faults] = await Promise.all([edit.losses, edit.faults]);
-    return { ...outcome, changes: edit.changes, losses, ...summariseDrift(faults, record) };
+    return { ...outcome, changes: edit.changes, running: edit.applied.plan, losses, ...summariseDrift(faults, record) };
   } catch (error) {
     const objection = objectionTo("the impact of this edit", unknownAfter(error, plan.stack));
     return { objection, ...outcome, ...noImpact };
@@ -115,11 +117,12 @@ type Context = Omit<EditContext, "edit">;
 async function readEdit(record: ClusterRecord, context: Context): Promise<Edit> {
   const { spec, plan, allowsDataLoss } = context;
   const faults = readAhead(findFaults(record));
-  const applied = await withCurrentSettings(record);
-  const changes = compareDeclarations(applied, { spec, plan });
+  const deployed = await readDeployedCluster(record, plan);
+  const changes = compareDeployed(deployed, { spec, plan });
+  const applied = { spec: record.spec, plan: locateNodes(deployed) };
   const isAffected = (node: string) => isReplaced(node, context, changes);
   const losses = readAhead(findLossesOnPrimaries(plan, { allowsDataLoss, previous: applied.plan, isAffected }));
-  return { applied, changes, faults, losses };
+  return { applied, unfinished: deployed.unfinished, changes, faults, losses };
 }
 
 async function findFaults({ plan }: ClusterRecord): Promise<readonly Finding[]> {
@@ -127,11 +130,13 @@ async function findFaults({ plan }: ClusterRecord): Promise<readonly Finding[]> 
   return examine(await gather(await withoutDrainedHosts(plan), connections).evidence).filter(({ ok }) => !ok);
 }
 
-function summariseDrift(faults: readonly Finding[], { found }: ClusterRecord) {
+function summariseDrift(faults: readonly Finding[], { found, unfinished }: ClusterRecord) {
+  const lost = faults.filter(({ check }) => check === "lost");
+  // The other faults would only say how the cluster differs from the file before that edit.
+  if (unfinished?.length) return { drift: ["the last edit was not applied completely"], lost, driftSummary: found };
   const drift = faults
     .filter(({ repairedByUp }) => repairedByUp)
     .map(({ node, detail }) => (node ? `${node}: ${detail}` : detail));
-  const lost = faults.filter(({ check }) => check === "lost");
   return { drift, lost, driftSummary: [...drift, ...lost.map(({ detail }) => detail)].join("; ") || found };
 }
 

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Changes } from "../../model/change.ts";
 import type { ClusterPlan } from "../../model/clusterPlan.ts";
-import { withReplacedContainers } from "../../plan/changes/codeChanges.ts";
+import { withReplacedContainers } from "../../plan/changes/containerImpact.ts";
 import { changedPropertiesOf, type PreviewStep, replacedContainers } from "../../pulumi/previewSteps.ts";
 import { type RecordedResource, resourceNameOf } from "../../pulumi/state.ts";
 import { commandLine } from "../../util/commandLine.ts";

@@ -12,8 +12,8 @@ import { nameOnHost } from "../../model/addresses.ts";
 import type { Change, Declared } from "../../model/change.ts";
 import type { ClusterPlan } from "../../model/clusterPlan.ts";
 import { readDeployments } from "../../observe/deployment.ts";
-import { withReplacedContainers } from "../../plan/changes/codeChanges.ts";
 import { compareDeclarations } from "../../plan/changes/compare.ts";
+import { withReplacedContainers } from "../../plan/changes/containerImpact.ts";
 import { renderChanges } from "../../plan/changes/review.ts";
 import { planCluster } from "../../plan/planCluster.ts";
 import { loadSpecFromFile } from "../../plan/stackFile/fromFile.ts";
@@ -53,7 +53,7 @@ import {
 import { reconcileCluster } from "../../reconcile/reconcile.ts";
 import { restartContainers } from "../../reconcile/restartContainers.ts";
 import { findForeignContainers } from "../../reconcile/stateMismatch.ts";
-import { readLastRecordTime } from "../../runtime/clusterRecord.ts";
+import { findClusterRecord, readLastRecordTime } from "../../runtime/clusterRecord.ts";
 import { prepare } from "../../toolchain/prepare.ts";
 import { writeStderr, writeStdout } from "../../util/output.ts";
 import { say } from "../../util/progress.ts";
@@ -196,9 +196,10 @@ async function restartAndCheckUnchanged(run: Run): Promise<AppliedCluster | unde
   return isIntact ? applied : undefined;
 }
 
-/** Whether each reachable host is known to have intact, current config files. Only Pulumi's hooks can write them. */
+/** Whether each reachable host is known to have intact, current config files and a current record. Only Pulumi's hooks can write them. */
 async function hasCurrentFiles({ plan, skippedHosts }: Run): Promise<boolean> {
-  const deployments = await readDeployments(plan);
+  const [deployments, record] = await Promise.all([readDeployments(plan), findClusterRecord({ plan })]);
+  if (record?.unfinished?.length) return false;
   const ofClients = Object.values(await readDeployments({ ...plan, containers: plan.clientContainers ?? [] }));
   if (ofClients.some((each) => "damaged" in each && each.damaged.length > 0)) return false;
   const unread = [...Object.values(deployments), ...ofClients].filter((each) => "noAnswer" in each);
@@ -235,7 +236,7 @@ async function reviewEdit(run: Run, steps: Promise<readonly PreviewStep[]>): Pro
   if (text) throw errorFor({ text });
   const changes = withReplacedContainers(ofEdit, plan, await replaced);
   writeStderr(renderChanges(changes));
-  const risks = result.changes ? await findRisks(readLastApplied(resources)?.plan ?? plan, changes) : [];
+  const risks = result.running ? await findRisks(result.running, changes) : [];
   for (const line of [...warnings, ...risks]) say(line);
   return result;
 }
@@ -249,7 +250,7 @@ interface EarlyStep {
 function listEarlySteps(run: Run, losses: readonly Change[]): readonly EarlyStep[] {
   const { prepared, stack, plan, engines, removedHosts, foreignContainers } = run;
   const steps: EarlyStep[] = [];
-  // The hook that removes a primary refuses a switchover that loses data.
+  // For a removed primary, the Pulumi program refuses a switchover that loses data.
   const removed = losses.flatMap(({ nodes }) => nodes).find((node) => plan.nodes.every(({ name }) => name !== node));
   if (removed) {
     steps.push({

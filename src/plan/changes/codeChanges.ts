@@ -1,15 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { parse } from "yaml";
-import {
-  type Change,
-  type Changes,
-  type Cost,
-  change,
-  type Declared,
-  difference,
-  mergeAcrossNodes,
-  withAddedChanges,
-} from "../../model/change.ts";
+import { type Change, change, type Declared, difference, mergeAcrossNodes } from "../../model/change.ts";
+import { replacementChanges } from "./containerImpact.ts";
 import { parameterChanges } from "./parameterChanges.ts";
 
 /** The changes that a new version of the code causes. `replanned` is its plan for the unedited stack file. */
@@ -27,55 +19,12 @@ export function codeChanges(before: Declared, replanned: Declared): readonly Cha
     ([path, text]) => withoutParameters(path, before.plan.files[path]) !== withoutParameters(path, text),
   );
   const changes = [
-    ...replacementChanges(nodes, Object.fromEntries(changedArgs)),
+    ...replacementChanges(replanned.plan, Object.fromEntries(changedArgs)),
     ...mergeAcrossNodes(nodes, (name) => parameterChanges(before, replanned, name)),
     ...settings.flatMap((key) => change("reload", difference(key, oldSettings[key], newSettings[key]))),
     ...files.flatMap(([path]) => change("reload", [`${path} is rendered differently`])),
   ];
   return changes.map((each) => ({ ...each, byCode: true }));
-}
-
-/** The roles of containers that clients connect to. Each is also the cost of replacing such a container. */
-const endpointRoles = ["proxy", "pool"] as const;
-
-/** The changes for replacing containers. `changedArgs` names the Docker arguments that differ, by container. */
-function replacementChanges(
-  nodes: readonly string[],
-  changedArgs: Readonly<Record<string, readonly string[]>>,
-): Change[] {
-  const replacementOf = (name: string, cost: Cost) => {
-    const keys = changedArgs[name] ?? [];
-    return keys.length === 0 ? [] : change(cost, [`container changed: ${keys.join(", ")}`], [name]);
-  };
-  const others = Object.keys(changedArgs).filter((name) => !nodes.includes(name));
-  return [
-    ...mergeAcrossNodes(nodes, (name) => replacementOf(name, "replace")),
-    ...others.flatMap((name) => replacementOf(name, endpointRoles.find((each) => name.startsWith(each)) ?? "inPlace")),
-  ];
-}
-
-/**
- * Adds the containers that Pulumi replaces although no edit explains it, because the image or the code differs.
- * `changedArgs` names the Docker arguments that differ, by container.
- */
-export function withReplacedContainers(
-  changes: Changes,
-  plan: Declared["plan"],
-  changedArgs: Readonly<Record<string, readonly string[]>>,
-): Changes {
-  const nodes = plan.nodes.map(({ name }) => name);
-  const isReported = (name: string) => {
-    const endpointRole = nodes.includes(name) ? undefined : endpointRoles.find((each) => name.startsWith(each));
-    const coveringCosts: readonly Cost[] = endpointRole ? [endpointRole] : ["replace", "clone", "remove"];
-    return changes.list.some(
-      (each) =>
-        ["create", "network"].includes(each.cost) ||
-        (coveringCosts.includes(each.cost) && (endpointRole || each.nodes.length === 0 || each.nodes.includes(name))),
-    );
-  };
-  const others = Object.fromEntries(Object.entries(changedArgs).filter(([name]) => !isReported(name)));
-  const added = replacementChanges(nodes, others).map((each) => ({ ...each, byCode: true as const }));
-  return withAddedChanges(changes, added);
 }
 
 /** Removes the PostgreSQL parameters, which are compared separately, from a Patroni config file. */

@@ -11,10 +11,12 @@ import {
 import type { ClusterSpec } from "../../model/clusterSpec.ts";
 import { describeAccess, describeDurability } from "../../model/guarantees.ts";
 import { asYaml } from "../../util/yaml.ts";
+import { plannedShapes } from "../containerShapes.ts";
 import { features } from "../features.ts";
 import { keepSettings } from "../settings.ts";
 import { clusterChanges, containerChanges, membershipChanges } from "./clusterChanges.ts";
 import { codeChanges } from "./codeChanges.ts";
+import { containerImpact } from "./containerImpact.ts";
 import { parameterChanges } from "./parameterChanges.ts";
 import { describeParameterRisks } from "./parameterRisks.ts";
 import { portConflicts } from "./portConflicts.ts";
@@ -61,7 +63,7 @@ function editChanges(before: Declared, declared: Declared): readonly Change[] {
     return [{ cost: "refused", nodes: [], text }];
   }
   const kept = spec.nodes.map(({ name }) => name).filter((name) => old.nodes.some((node) => node.name === name));
-  return [
+  const ofKeys = [
     ...membershipChanges(old, spec, kept),
     ...mergeAcrossNodes(kept, (name) => [
       ...containerChanges(old, spec, name),
@@ -71,6 +73,7 @@ function editChanges(before: Declared, declared: Declared): readonly Change[] {
     ...features.flatMap((each) => each.edits?.(before, after) ?? []),
     ...portConflicts(before, after),
   ];
+  return [...ofKeys, ...containerImpact(plannedShapes(before), after, ofKeys)];
 }
 
 /** `after`, with the settings of `before` that stay in force although they are no longer declared. */

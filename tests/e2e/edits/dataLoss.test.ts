@@ -71,7 +71,7 @@ test("a primary that is no longer declared is switched over once its losses are 
   const primary = await cluster.primary();
   const slot = "select pg_create_logical_replication_slot('cdc', 'test_decoding')";
   await cluster.sql(primary, slot, "app");
-  // The remaining node's container is replaced, and meanwhile the node to be removed is the primary again.
+  // The remaining node's container is replaced, and the node to be removed must not take over meanwhile.
   cluster.configure({ nodes: [{ name: primary === "pg-1" ? "pg-2" : "pg-1" }], resources: { shmSize: "96MB" } });
   expect((await cluster.try("up", "--yes")).stderr).toMatch(/slots of app .*cdc/);
   const declined = onTerminal(cluster, "n", "up", "--allow-data-loss");

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import type { Declared } from "../../../src/model/change.ts";
 import { withAddedChanges } from "../../../src/model/change.ts";
-import { withReplacedContainers } from "../../../src/plan/changes/codeChanges.ts";
 import { compareDeclarations } from "../../../src/plan/changes/compare.ts";
+import { withReplacedContainers } from "../../../src/plan/changes/containerImpact.ts";
 import { headline, renderMarkdown } from "../../../src/plan/changes/review.ts";
 import { planCluster } from "../../../src/plan/planCluster.ts";
 import { specEnvironment, specFromEnvironment } from "../../../src/plan/recordedSpec.ts";
@@ -109,9 +109,7 @@ test("no container gets a port that another one still has", () => {
   }
   const pooled = declared({ port: 6000, pooling: { port: 6002 } });
   expect(refusals(pooled, declared({ port: 6002, pooling: { port: 6000 } }))).toEqual([]);
-  expect(refusals(pooled, declared({ port: 6002 }))).toEqual([
-    "proxy would get port 6002, which pool still has: pool is removed last: remove it in a separate edit first, and run `up`",
-  ]);
+  expect(refusals(pooled, declared({ port: 6002 }))).toEqual([]);
   expect(refusals(pooled, declared({ port: 6001, readOnlyPort: 6000, pooling: { port: 6002 } }))).toEqual([]);
 });
 

@@ -77,7 +77,7 @@ test.for(seeds)(
     }
 
     const title = `TEST_SEED=${seed} TEST_EDITS=${length}\n${stringify({ first: file, last: edited.file })}`;
-    if (cluster.spec.backups) expect.soft(await cluster.try("backup"), title).toMatchObject({ exitCode: 0 });
+    if (cluster.spec.backups) await expect.soft(cluster.run("backup"), title).resolves.toBeDefined();
     const afterEdits = await takeInventory(cluster);
     await cluster.run("destroy", "--yes", "--delete-data");
     rmSync(folder, { recursive: true });

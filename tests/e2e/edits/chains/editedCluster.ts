@@ -96,7 +96,8 @@ export class EditedCluster {
     this.announcements.push(new Announcement(preview.stdout));
     const before = await listRunning(this.plan);
     const up = await this.command(run, "up");
-    if (up.exitCode !== 0 && !up.wasInterrupted) throw new Error("`up` has failed, although the preview had passed");
+    if (up.exitCode !== 0 && !up.wasInterrupted)
+      throw new Error("`up` has failed, although the preview had passed", { cause: up.stderr + up.stdout });
 
     const after = await listRunning(this.plan);
     // Docker and Patroni complete a stop or a restart that an interrupted run has asked for.
