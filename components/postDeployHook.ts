@@ -8,7 +8,7 @@ import { scriptPath } from "../src/util/project.ts";
 import type { ClusterContext } from "./context.ts";
 import type { Infrastructure } from "./createContainer.ts";
 import type { Credentials } from "./credentials.ts";
-import { runHook } from "./hook.ts";
+import { runHook, taskCommand } from "./hook.ts";
 
 /** The last step of `up`: reconciles settings, roles and databases, then verifies replication. Returns the one-line result. */
 export function runPostDeployHook(
@@ -35,8 +35,12 @@ export function runPostDeployHook(
   };
   const hook = runHook(
     `${prefix}convergence`,
-    // Pulumi destroys this resource first, so it checks the Engine: on another one, all resources would look deleted.
-    { task: "converge", environment, ...(engineRecord && { remove: `exec node ${scriptPath("apply/sameEngine")}` }) },
+    // Pulumi destroys this resource first, so it checks the lock and the Engine: on another one, all resources would look deleted.
+    {
+      task: "converge",
+      environment,
+      remove: engineRecord ? `exec node ${scriptPath("apply/sameEngine")}` : taskCommand("check-lock"),
+    },
     { parent, dependsOn: [...fileHooks, ...containers] },
   );
   // The hook writes ca.crt too, but need not run in a fresh checkout.

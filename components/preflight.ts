@@ -32,6 +32,7 @@ import { recordUnfinished } from "../src/runtime/clusterRecord.ts";
 import { redact } from "../src/util/redact.ts";
 import { UserError } from "../src/util/userError.ts";
 import type { Identity, Survey } from "./declaration.ts";
+import { lockForUpdate } from "./lock.ts";
 import { abort, isInline, isPartialUpdate, log, qualifiedStackName } from "./runtime.ts";
 
 interface PreflightOutcome {
@@ -53,6 +54,7 @@ export async function runPreflight(declared: Declared, identity: Identity, surve
       await checkHosts(declared.spec.hosts);
       return { driftSummary: "" };
     }
+    if (!pulumi.runtime.isDryRun()) await lockForUpdate(declared.plan);
     if (driftSummary === undefined) return await checkCluster(declared, identity, survey);
     return { driftSummary, ...(!pulumi.runtime.isDryRun() && { rollout: await prepareUpdate(declared) }) };
   } catch (error) {

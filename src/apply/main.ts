@@ -1,3 +1,4 @@
+import { exitAfterSuspension } from "../lock/watchdog.ts";
 import { writeStderr } from "../util/output.ts";
 import { redact } from "../util/redact.ts";
 import "../util/lazyModules.mjs";
@@ -14,11 +15,13 @@ const hooks: Readonly<Record<string, () => Promise<void>>> = {
   "provide-image": async () => (await import("./provideImage.ts")).provideImage(),
   "await-joined": async () => (await import("./awaitJoined.ts")).awaitJoined(),
   "release-machine": async () => (await import("./releaseMachine.ts")).releaseMachine(),
+  "check-lock": async () => (await import("./checkLock.ts")).checkLock(),
   converge: async () => (await import("./postDeploy.ts")).postDeploy(),
 };
 
 const hook = hooks[process.argv[2] ?? ""];
 if (hook === undefined) throw new Error(`usage: main.ts ${Object.keys(hooks).join("|")}; run by Pulumi`);
+exitAfterSuspension();
 try {
   await hook();
 } catch (error) {

@@ -2,6 +2,7 @@ import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { caFileOf } from "../cluster/pki/caFile.ts";
 import { directConnectionString } from "../cluster/proxy/connectionString.ts";
+import { lockCluster } from "../lock/lockCluster.ts";
 import { type DrillOptions, runDrill } from "../operations/drill/drill.ts";
 import { renderDrill } from "../operations/drill/report.ts";
 import { drillPage } from "../operations/drill/reportPage.ts";
@@ -25,6 +26,8 @@ export async function drill({ stack, json, direct, ...options }: DrillCommandOpt
   const prepared = await prepareApplied(stack);
   const applied = await appliedCluster(prepared, stack);
   const { plan } = applied;
+  // The scenario `upgrade` runs commands that take the lock themselves, and give it up while they copy.
+  await using _lock = options.scenario === "upgrade" ? undefined : await lockCluster(plan, "drill");
   const connectionString = options.pooled ? applied.connectionStrings.pooled : applied.connectionString;
   if (connectionString === undefined) {
     throw new UserError(
@@ -36,7 +39,7 @@ export async function drill({ stack, json, direct, ...options }: DrillCommandOpt
     : undefined;
   const logEvent = ({ at, what }: { at: number; what: string }) =>
     writeStderr(`${(at / 1000).toFixed(1).padStart(5)} s  ${what}\n`);
-  return interruptibly(async (interrupted) => {
+  return await interruptibly(async (interrupted) => {
     try {
       const result = await runDrill(
         plan,

@@ -1,4 +1,5 @@
 import { describeError } from "../docker/describeError.ts";
+import { heldLock, lockCluster } from "../lock/lockCluster.ts";
 import { abandon } from "../operations/import/abandon.ts";
 import { describeWhyNotReplicating } from "../operations/import/applyWorker.ts";
 import { NewerSourceError, readSource } from "../operations/import/checks.ts";
@@ -54,6 +55,8 @@ To import into a separate database on ${plan.logical.publisher}, which is not pu
   const target = await findTarget(plan, connections, into ?? plan.database);
   return await withImportLock(target, () =>
     interruptibly(async (interrupted) => {
+      await using _lock = await lockCluster(plan, "import");
+      if (from !== undefined) await heldLock(stack)?.beginCopy();
       const runWithImage = async (image: string) => {
         // `host` is the Docker Engine's network. On Linux, it reaches every address that the user reaches.
         await using tools = await ClientTools.open(

@@ -1,4 +1,5 @@
 import { onPrimary, subscribersOf } from "../features/logical/subscriber.ts";
+import { lockCluster } from "../lock/lockCluster.ts";
 import { Connections } from "../postgres/connections.ts";
 import { loadPlan } from "../reconcile/loadPlan.ts";
 import { advanceSequences, readSequenceValues } from "../replication/subscription.ts";
@@ -10,6 +11,7 @@ import { UserError } from "../util/userError.ts";
 export async function syncSequences({ stack, json }: { stack: string; json?: boolean }): Promise<number> {
   await prepare({ docker: "answers", cluster: stack });
   const plan = await loadPlan(stack);
+  await using _lock = await lockCluster(plan, "sync-sequences");
   if (plan.logical === undefined) {
     throw new UserError(`The standbys of ${stack} have the primary's sequences: only mode logical needs this command.`);
   }

@@ -17,4 +17,7 @@ export const labels = {
   copyDetails: "postgres-cluster.copy-details",
   /** On the volume of the masked copies: a random id. */
   copies: "postgres-cluster.copies",
+  /** On a volume that is a lease of the cluster lock: the stack, and the holder as JSON. Such a volume has no other label. */
+  lock: "postgres-cluster.lock",
+  lockHolder: "postgres-cluster.lock-holder",
 } as const;

@@ -9,6 +9,7 @@ import {
   listForeignContainers,
 } from "../docker/clusterContainers.ts";
 import { deleteAllCopies } from "../features/copies/copies.ts";
+import { lockCluster } from "../lock/lockCluster.ts";
 import { isMultiHost, nameOnHost } from "../model/addresses.ts";
 import { type ClusterPlan, clientScope, commonVolumes, containersWithRole } from "../model/clusterPlan.ts";
 import { stackConfigPath } from "../model/clusterSpec.ts";
@@ -53,6 +54,7 @@ export async function destroy({ stack, yes, deleteData, forget, rest }: DestroyO
   const state = await findStackState(prepared, stack).catch(() => undefined);
   await refuseOtherProject(stack, { hosts: plan.hosts, resources: state?.resources });
   await refuseUnreachableHosts(plan);
+  await using _lock = await lockCluster(plan, "destroy", { excludesCopies: true });
   const engines = await findReachableEngines(plan);
   const mustConfirm = !yes && isInteractive();
   const code = forget

@@ -8,6 +8,7 @@ import {
 import { describePendingPromotion } from "../cluster/nodes/promotion.ts";
 import { failOverSite } from "../features/sites/failover.ts";
 import { readSiteReports } from "../features/sites/reports.ts";
+import { lockWithoutWaiting } from "../lock/lockCluster.ts";
 import type { ClusterPlan } from "../model/clusterPlan.ts";
 import { hasTwoSites } from "../model/sites.ts";
 import { readServerState } from "../observe/server.ts";
@@ -32,6 +33,7 @@ export interface FailoverOptions {
  */
 export async function failover({ stack, to, allowDataLoss, otherSiteNotPromoted }: FailoverOptions): Promise<number> {
   const plan = await loadPlanWithNode(stack, to);
+  await using _lock = lockWithoutWaiting(plan, "failover");
   const promoted = hasTwoSites(plan) && (await failOverSite(plan, to, allowDataLoss ?? false, otherSiteNotPromoted));
   if (promoted) {
     writeStdout(`${promoted} is now the primary. When the other site returns, it becomes the standby site.\n`);

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { refuseHostsWithOldFiles } from "../features/clientHosts/lockout.ts";
 import { refuseDrainedHosts } from "../features/drain/preflight.ts";
 import { verify } from "../health/verify.ts";
+import { lockCluster } from "../lock/lockCluster.ts";
 import type { ClusterPlan } from "../model/clusterPlan.ts";
 import { type RotationSpec, stackConfigPath } from "../model/clusterSpec.ts";
 import { planCluster } from "../plan/planCluster.ts";
@@ -45,7 +46,8 @@ export async function rotate(options: RotateOptions): Promise<number> {
     throw askForArgument(stack, `rotation: { ${entries.map((entry) => entry.join(": ")).join(", ")} }`);
   }
   const prepared = await prepare({ pulumi: true, docker: "answers", stack });
-  const { rotation: declared } = await loadSpecFromFile(prepared.project, stack);
+  const { rotation: declared, hosts } = await loadSpecFromFile(prepared.project, stack);
+  await using _lock = await lockCluster({ stack, hosts }, "rotate");
   const applied = await appliedCluster(prepared, stack);
   const next = nextRotation(options, declared, applied.spec.rotation);
   if (options.ca) await refuseDrainedHosts(applied.plan);

@@ -4,6 +4,7 @@ import { acknowledgesCommit } from "../cluster/nodes/testCommit.ts";
 import { describeContainerFailure } from "../docker/logErrors.ts";
 import { refuseUnknownRoutes } from "../features/clientHosts/lockout.ts";
 import { awaitPendingSwitchover, switchSites } from "../features/sites/switchover.ts";
+import { lockCluster } from "../lock/lockCluster.ts";
 import { type ClusterPlan, isClientScope } from "../model/clusterPlan.ts";
 import { hasTwoSites } from "../model/sites.ts";
 import { Connections } from "../postgres/connections.ts";
@@ -31,6 +32,7 @@ export interface SwitchoverOptions {
 /** Performs a planned change of the primary through Patroni, and waits until all standbys replicate from the new one. */
 export async function switchover({ stack, to, allowDataLoss, allowLockout, wait }: SwitchoverOptions): Promise<number> {
   const plan = await loadPlanWithNode(stack, to);
+  await using _lock = await lockCluster(plan, "switchover");
   if (hasTwoSites(plan)) await awaitPendingSwitchover(plan);
   const patroni = await findScope(plan, to);
   await using connections = new Connections();

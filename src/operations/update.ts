@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { imageNameOf } from "../docker/images.ts";
 import { refuseDrainedHosts } from "../features/drain/preflight.ts";
+import { lockCluster } from "../lock/lockCluster.ts";
 import { allHosts, isMultiHost, nameOnHost } from "../model/addresses.ts";
 import type { ClusterPlan } from "../model/clusterPlan.ts";
 import { stackConfigPath } from "../model/clusterSpec.ts";
@@ -35,6 +36,7 @@ export async function update({ pool, ...consent }: Consent & { readonly pool?: b
   }
   const prepared = await prepare({ pulumi: true, docker: "answers", stack });
   const plan = planCluster(await loadSpecFromFile(prepared.project, stack));
+  await using _lock = await lockCluster(plan, "update");
   await refuseDrainedHosts(plan);
   const hasPool = plan.containers.some(({ staysConnected }) => staysConnected);
   if (pool && !hasPool) throw new UserError(`${stack} has no pool. Nothing was changed.`);
@@ -48,7 +50,7 @@ export async function update({ pool, ...consent }: Consent & { readonly pool?: b
     writeStderr("The pool is not updated, so that its clients stay connected. To update it as well, add --pool.\n");
   }
   const allowDataLoss = consent.allowDataLoss === true || losses.length > 0;
-  return rollOut(prepared, stack, { allowDataLoss, replacePool: pool === true });
+  return await rollOut(prepared, stack, { allowDataLoss, replacePool: pool === true });
 }
 
 /**

@@ -1,18 +1,21 @@
 import { existsSync, readdirSync, readFileSync, readlinkSync, rmSync, statSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
+import type { Holder } from "../lock/leases.ts";
+import { leaseMs } from "../lock/leases.ts";
+import { heldLock } from "../lock/lockCluster.ts";
 import { projectName } from "../model/clusterSpec.ts";
 import { commandLine, shellQuote } from "../util/commandLine.ts";
 import { readJsonFile } from "../util/jsonFile.ts";
 import { readProcessFile } from "../util/processes.ts";
 import { say } from "../util/progress.ts";
 import { ifFileExists } from "../util/project.ts";
-import { UserError } from "../util/userError.ts";
+import { UserError, userMessage } from "../util/userError.ts";
 import type { Backend } from "./backend.ts";
 import type { Prepared } from "./prepared.ts";
 import { capturePulumi } from "./runPulumi.ts";
 
-/** A file backend's record of the process that is changing a stack. */
+/** A self-managed backend's record of the process that is changing a stack. */
 export interface StackLock {
   readonly pid: number;
   readonly username: string;
@@ -32,15 +35,41 @@ export interface PulumiProcess {
 /** Releases the locks of runs that were killed. Throws a UserError while another run may be changing the stack. */
 export async function releaseStaleLocks(prepared: Prepared, stack: string): Promise<void> {
   const { folder } = prepared.backend;
-  const locks = readStackLocks(prepared.backend, stack);
+  const locks = folder ? readStackLocks(prepared.backend, stack) : await readBucketLocks(prepared, stack);
+  const clusterLock = heldLock(stack);
   const running = locks.length === 0 ? [] : listPulumiProcesses();
-  const held = locks.find((lock) => !isStale(lock, running));
+  const held = locks.find((lock) => !isStale(lock, running) && !isLeftBy(clusterLock?.abandonedBy ?? [], lock));
   if (held !== undefined) throw new UserError(describeHeldLock(stack, held, running));
   if (folder !== undefined) removeEmptySidecars(folder);
-  if (locks.length === 0) return;
-  const pids = locks.map(({ pid }) => pid).join(", ");
-  say(`An earlier run on stack ${stack} was killed (process ${pids}): releasing its lock.`);
-  await capturePulumi(prepared, ["cancel", "--yes", "--stack", stack]);
+  if (locks.length > 0) {
+    const pids = locks.map(({ pid }) => pid).join(", ");
+    say(`An earlier run on stack ${stack} was killed (process ${pids}): releasing its lock.`);
+    await capturePulumi(prepared, ["cancel", "--yes", "--stack", stack]);
+  }
+  await clusterLock?.removeAbandoned();
+}
+
+/** Whether a lock is from the machine and the time of a command that has lost the cluster lock. That command's Pulumi has ended, or ends as it wakes up. */
+export const isLeftBy = (holders: readonly Pick<Holder, "hostname" | "renewedAt">[], lock: StackLock): boolean =>
+  holders.some(
+    ({ hostname, renewedAt }) => hostname === lock.hostname && lock.takenAt <= Date.parse(renewedAt) + leaseMs,
+  );
+
+/**
+ * Pulumi has no command that lists the locks in a bucket, but names them when it cannot take its own. Renaming a stack to its
+ * own name takes the lock, and then fails without a change. Pulumi Cloud's leases expire by themselves.
+ */
+async function readBucketLocks(prepared: Prepared, stack: string): Promise<StackLock[]> {
+  if (/^https?:/.test(prepared.backend.url)) return [];
+  const output = await capturePulumi(prepared, ["stack", "rename", stack, "--stack", stack]).catch(userMessage);
+  return [...output.matchAll(/created by (.*)@(\S+) \(pid (\d+)\) at (\S+)/g)].map(
+    ([, username, hostname, pid, time]) => ({
+      username: username!,
+      hostname: hostname!,
+      pid: Number(pid),
+      takenAt: Date.parse(time!),
+    }),
+  );
 }
 
 function describeHeldLock(stack: string, lock: StackLock, running: readonly PulumiProcess[] | undefined): string {
@@ -55,7 +84,7 @@ function describeHeldLock(stack: string, lock: StackLock, running: readonly Pulu
   ].join("\n");
 }
 
-/** The locks of a stack; empty for backends other than files, which manage their own. */
+/** The locks of a stack; empty for backends other than files. */
 export function readStackLocks({ folder }: Backend, stack: string): StackLock[] {
   if (folder === undefined) return [];
   const locks = join(folder, ".pulumi", "locks", "organization", projectName, stack);

@@ -27,12 +27,12 @@ export const features: Readonly<Record<string, readonly string[]>> = {
     "docs/how-to/copies.md",
   ],
   crashes: [...elections, ...src("image/{common,jobs}/**", "operations/restore/swapData.ts")],
-  databases: src("features/{databases,cdc}/**", "cluster/{roles,lostObjects}.ts"),
+  databases: src("features/{databases,cdc}/**", "cluster/{roles,repairRoles,scram,lostObjects}.ts"),
   docker: [
     dockerPlugin,
     ...src("docker/{buildImage,distributeImage,images,network,ports,engine,ssh,supportedEngine,dockerConfig}.ts"),
   ],
-  edits: [...deployment, ...src("plan/changes/**", "operations/update.ts")],
+  edits: [...deployment, ...src("plan/changes/**", "plan/container*.ts", "operations/update.ts")],
   failover: [...elections, ...src("operations/drill/**", "operations/{switchover,failover}.ts")],
   health: src("{health,observe,runtime}/**", "cli/status.ts", "cluster/nodes/reclone.ts"),
   hosts: [...elections, ...src("model/addresses.ts", "docker/{engine,ssh}.ts", "pulumi/unreachableHosts.ts")],
@@ -45,6 +45,7 @@ export const features: Readonly<Record<string, readonly string[]>> = {
     "README.md",
     "docs/{tutorial,production}.md",
   ],
+  lock: ["components/lock.ts", ...src("lock/**", "pulumi/{locks,recover}.ts", "apply/checkLock.ts")],
   logical: src("features/logical/**", "replication/**"),
   maintenance: [
     ...src(

@@ -7,6 +7,7 @@ const layers = [
   ["src/util"],
   ["src/model"],
   ["src/docker"],
+  ["src/lock"],
   ["src/postgres", "src/pulumi"],
   ["src/observe"],
   ["src/cluster"],

@@ -2,6 +2,7 @@ import { randomBytes } from "node:crypto";
 import { recordData } from "../../cluster/dataRecord.ts";
 import { provideCaFile } from "../../cluster/pki/caFile.ts";
 import { describeError } from "../../docker/describeError.ts";
+import { lockCluster } from "../../lock/lockCluster.ts";
 import type { ClusterPlan } from "../../model/clusterPlan.ts";
 import { stackConfigPath } from "../../model/clusterSpec.ts";
 import { compareDeclarations } from "../../plan/changes/compare.ts";
@@ -34,6 +35,7 @@ export async function adopt({ stack, yes }: { readonly stack: string; readonly y
   const prepared = await prepare({ pulumi: true });
   const plan = await loadPlan(stack);
   await refuseOtherProject(stack, { hosts: plan.hosts });
+  await using _lock = await lockCluster(plan, "adopt");
   const { pulumiStack, ...copy } = await readSafeCopy(plan);
   const question = `Adopt ${stack}, which was last deployed from ${copy.machine}? Other checkouts then cannot deploy it until they adopt it again.`;
   if (!yes && isInteractive() && !(await confirm(question))) {

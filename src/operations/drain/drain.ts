@@ -6,6 +6,7 @@ import { repositoriesOf } from "../../features/backups/services.ts";
 import { readDrainMark, writeDrainMark } from "../../features/drain/mark.ts";
 import { undrainCommand, withoutDrainedHosts } from "../../features/drain/runtime.ts";
 import { gather } from "../../health/gather.ts";
+import { lockCluster } from "../../lock/lockCluster.ts";
 import { allHosts, describeAllowedHosts, findHost } from "../../model/addresses.ts";
 import { type ClusterPlan, clientScope } from "../../model/clusterPlan.ts";
 import type { HostSpec } from "../../model/clusterSpec.ts";
@@ -34,6 +35,7 @@ interface DrainOptions {
 export async function drain({ stack, host: name, timeout, ...consent }: DrainOptions): Promise<number> {
   const plan = await loadPlanWithNode(stack, undefined);
   const host = requireDatabaseHost(plan, name);
+  await using _lock = await lockCluster(plan, "drain");
   const mark = await readDrainMark(plan);
   const unreachable = await findPingError(engineOf(plan, name));
   const containers = plan.containers.filter((each) => each.host === name).map((each) => each.name);

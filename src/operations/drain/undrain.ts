@@ -4,6 +4,7 @@ import { containerOf, engineOf, findPingError } from "../../docker/clusterContai
 import { ignoreNotRunning } from "../../docker/container.ts";
 import { readDrainMark, writeDrainMark } from "../../features/drain/mark.ts";
 import { examineDeployments } from "../../health/checks/deployment.ts";
+import { lockCluster } from "../../lock/lockCluster.ts";
 import { findHost } from "../../model/addresses.ts";
 import type { ClusterPlan } from "../../model/clusterPlan.ts";
 import { isArbiterHealthy, readArbiter } from "../../observe/arbiter.ts";
@@ -34,6 +35,7 @@ export async function undrain({ stack, host: name, timeout }: UndrainOptions): P
   const up = `${commandLine("up")} --stack ${stack}`;
   const progress = createProgress();
   await progress.step(`Waiting for Docker on host ${name}`, () => awaitEngine(plan, name, timeout));
+  await using _lock = await lockCluster(plan, "undrain");
   const containers = plan.containers.filter((each) => each.host === name).map((each) => each.name);
   try {
     if (!(await restartOnHost(plan, host, new Set(containers), say))) throw new UserError(`To create them: ${up}`);

@@ -1,4 +1,5 @@
 import { describeError } from "../../docker/describeError.ts";
+import { heldLock } from "../../lock/lockCluster.ts";
 import { fromUserTables } from "../../replication/catalogQueries.ts";
 import { type ClientTools, exportSnapshot, type PsqlSession, type Side } from "../../replication/clientTools.ts";
 import {
@@ -56,6 +57,7 @@ export async function finish(
       : await resumeCutover(context, targetSession);
   progress.note(`Your application can write to ${target.plan.stack} now.`);
   await asSuperuser(target, dropEqualityOperators);
+  await heldLock(target.plan.stack)?.beginCopy(); // the comparison reads all rows
   using sourceSession = await tools.session("source");
   const items = await listChecksumItems(tools);
   const snapshot = await exportSnapshot(sourceSession);

@@ -10,6 +10,7 @@ import {
   type RepositoryName,
   withKind,
 } from "../../features/backups/services.ts";
+import { heldLock, lockCluster } from "../../lock/lockCluster.ts";
 import { isMultiHost, nameOnHost } from "../../model/addresses.ts";
 import { type ClusterPlan, clientScope, dockerCommand, repositoryContainers } from "../../model/clusterPlan.ts";
 import { type ClusterSpec, stackConfigPath } from "../../model/clusterSpec.ts";
@@ -24,7 +25,8 @@ import type { Prepared } from "../../pulumi/prepared.ts";
 import { imageBuildOnly, preflightDrift } from "../../pulumi/programVariables.ts";
 import { runPulumi } from "../../pulumi/runPulumi.ts";
 import { ensureStack } from "../../pulumi/stack.ts";
-import { hasStackFile } from "../../reconcile/loadPlan.ts";
+import { isNode, readDeployedContainers } from "../../reconcile/deployedContainers.ts";
+import { hasStackFile, loadProgramSpec } from "../../reconcile/loadPlan.ts";
 import { prepare } from "../../toolchain/prepare.ts";
 import { commandLine, shellQuote } from "../../util/commandLine.ts";
 import { createProgress, say } from "../../util/progress.ts";
@@ -140,13 +142,17 @@ async function restoreVersion(options: RestoreOptions, target: RecoveryTarget | 
     : options.backup
       ? `as far as the backup ${options.backup} reaches`
       : "to the latest archived state";
-  const context = await (hasStackFile(stack) ? prepareStack(options, goal) : prepareProgram(options, goal));
+  await using locks = new AsyncDisposableStack();
+  const lock: Lock = async (cluster) => locks.use(await lockCluster(cluster, "restore", { excludesCopies: true }));
+  const context = await (hasStackFile(stack) ? prepareStack(options, goal, lock) : prepareProgram(options, goal, lock));
   const { plan, image } = context;
+  const nodes = await listDeployedNodes(plan);
   const primaries = await readPrimaries(plan);
   const seedNodes = await chooseSeedNodes(plan, image, primaries);
   if (inPlace) await discardRestored(plan, image, seedNodes); // left by an attempt that was killed
   const run = { ...context, options, target, seedNodes };
   let emptyStanzas: readonly string[] = [];
+  await heldLock(plan.stack)?.beginCopy();
   const interruption = await interruptibly(async (interrupted) => {
     try {
       emptyStanzas = await restoreScopes(run, interrupted);
@@ -163,6 +169,15 @@ async function restoreVersion(options: RestoreOptions, target: RecoveryTarget | 
     return interrupted.reason as number | undefined;
   });
   if (interruption) return interruption;
+  await heldLock(plan.stack)?.endCopy();
+  // The swap would leave such a node running, with the old data.
+  const added = (await listDeployedNodes(plan)).find(
+    (each) => !nodes.includes(each) && !plan.nodes.some((node) => placeOf(node) === each),
+  );
+  if (added)
+    throw new UserError(
+      `The node ${added} was added during the restore. Nothing was changed: run the restore again, with the current stack file.`,
+    );
   if (as) markRestored(stack, as, options.local);
   const refusal = inPlace ? await confirmAndSwap(run, primaries, goal) : 0;
   if (refusal) return refusal;
@@ -172,6 +187,15 @@ async function restoreVersion(options: RestoreOptions, target: RecoveryTarget | 
     for (const stanza of emptyStanzas) await containerOf(plan, name).run(["backup", "forget", stanza]);
   return exitCode ?? 0;
 }
+
+/** Takes the lock of the cluster that gets the data. */
+type Lock = (cluster: ClusterSpec) => Promise<unknown>;
+
+const placeOf = ({ name, host }: { readonly name: string; readonly host?: string | undefined }) =>
+  host ? `${name} on host ${host}` : name;
+
+const listDeployedNodes = async (plan: ClusterPlan): Promise<string[]> =>
+  (await readDeployedContainers(plan)).filter(isNode).map(placeOf);
 
 /** Runs `up` on the restored data. That also applies the pending edits of the stack file, which `up` may refuse. */
 async function startStack(stack: string): Promise<number> {
@@ -187,7 +211,7 @@ async function startStack(stack: string): Promise<number> {
 }
 
 /** Prepares a restore from a stack file: writes the new stack's file for `--as`, and builds the image. */
-async function prepareStack(options: RestoreOptions, goal: string): Promise<RestoreContext> {
+async function prepareStack(options: RestoreOptions, goal: string, lock: Lock): Promise<RestoreContext> {
   const { stack, as, local } = options;
   const current = await loadSpecFromFile(projectDir, stack);
   const text = await stackFileToRestore(current, options);
@@ -204,6 +228,7 @@ async function prepareStack(options: RestoreOptions, goal: string): Promise<Rest
   const spec = await loadSpecFromFile(projectDir, as ?? stack);
   const plan = planCluster(spec);
   const prepared = await prepare({ pulumi: true, stack: plan.stack });
+  await lock(spec);
   await ensureStack(prepared, stack, createProgress()); // on another machine, Pulumi needs it to decrypt the secrets
   const secrets = await readRepositorySecrets(prepared, stack, backups);
   await buildImage(prepared, plan);
@@ -215,7 +240,9 @@ async function prepareStack(options: RestoreOptions, goal: string): Promise<Rest
 async function prepareProgram(
   { stack, as, postgres, repository, repositoryAt }: RestoreOptions,
   goal: string,
+  lock: Lock,
 ): Promise<RestoreContext> {
+  await lock(await loadProgramSpec(stack));
   const context = await prepareProgramCluster(stack, repository);
   if (as || postgres)
     throw new UserError(

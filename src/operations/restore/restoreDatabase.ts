@@ -5,6 +5,7 @@ import { findDiskShortages } from "../../docker/diskNeeds.ts";
 import { readBackups } from "../../features/backups/readBackups.ts";
 import { chooseRepository, type RepositoryName } from "../../features/backups/services.ts";
 import { restoreTemporaryCopy } from "../../features/backups/temporaryCopy.ts";
+import { heldLock, lockCluster } from "../../lock/lockCluster.ts";
 import { type ClusterPlan, clientScope } from "../../model/clusterPlan.ts";
 import { paths } from "../../model/paths.ts";
 import { otherVersionOf } from "../../model/postgres/versions.ts";
@@ -69,6 +70,8 @@ export async function restoreDatabase(options: RestoreDatabaseOptions): Promise<
     say("Nothing was changed.");
     return 1;
   }
+  await using _lock = await lockCluster(plan, "restore --database");
+  await heldLock(stack)?.beginCopy();
   const recovery = [...targetOptions(target, backup), ...(target ? [] : [`--before-drop=${database}`])];
   await using copy = await restoreTemporaryCopy(plan, clientScope(plan), say, recovery, second, { repositoryAt }).catch(
     async (error) => {
@@ -85,6 +88,7 @@ export async function restoreDatabase(options: RestoreDatabaseOptions): Promise<
   say(`copying ${database} to ${primary.container.name}`);
   const wasReplaced = await replaceDatabase(primary.container, names, async () => {
     await copyDatabase(copy.container, primary.container, staging, createProgress());
+    await heldLock(stack)?.endCopy();
     await inspectPrimary(plan, database); // a slot may have been created meanwhile
   }).catch(async ({ message: failure }: Error) => {
     throw new UserError(

@@ -8,9 +8,11 @@ import { findReachableEngines } from "../../docker/clusterContainers.ts";
 import { skipDrainedHosts } from "../../features/drain/preflight.ts";
 import { examineDeployments } from "../../health/checks/deployment.ts";
 import { renderReport } from "../../health/report.ts";
+import { lockCluster } from "../../lock/lockCluster.ts";
 import { nameOnHost } from "../../model/addresses.ts";
 import type { Change, Declared } from "../../model/change.ts";
 import type { ClusterPlan } from "../../model/clusterPlan.ts";
+import type { ClusterSpec } from "../../model/clusterSpec.ts";
 import { readDeployments } from "../../observe/deployment.ts";
 import { compareDeclarations } from "../../plan/changes/compare.ts";
 import { withReplacedContainers } from "../../plan/changes/containerImpact.ts";
@@ -80,7 +82,14 @@ export interface UpOptions extends Consent {
 
 /** Installs what the machine lacks, and deploys the stack. Returns the exit code: 0 only if the cluster is verified. */
 export async function up(options: UpOptions): Promise<number> {
-  const run = await prepareRun(options);
+  const { stack } = options;
+  const spec = await loadSpecFromFile(projectDir, stack);
+  const prepared = await prepare({ pulumi: true, docker: "install", baseImage: true, stack });
+  await using _lock = await lockCluster(spec, "up");
+  return await deploy(await prepareRun(options, spec, prepared), options);
+}
+
+async function deploy(run: Run, options: UpOptions): Promise<number> {
   const isTakeOver = isFormat0(run.resources);
   if (isTakeOver && !(await takeOverOldCluster(run))) return 1;
 
@@ -120,14 +129,16 @@ interface Run extends Declared {
   confirmed: boolean;
 }
 
-/** Loads the stack file, sets up the toolchain, checks the target, and cleans up after an interrupted run. */
-async function prepareRun({ rest = [], isAfterRestore = false, replacePool, ...consent }: UpOptions): Promise<Run> {
+/** Checks the target, and cleans up after an interrupted run. */
+async function prepareRun(
+  { rest = [], isAfterRestore = false, replacePool, ...consent }: UpOptions,
+  spec: ClusterSpec,
+  prepared: Prepared,
+): Promise<Run> {
   const { stack } = consent;
   const mayRecreate = Boolean(isAfterRestore || consent.allowDataLoss || isDataLossAllowed());
   const variables = { ...(mayRecreate && { [allowDataLoss]: "1" }), ...(replacePool && { [renewPool]: "yes" }) };
-  const spec = await loadSpecFromFile(projectDir, stack);
   const plan = planCluster(spec);
-  const prepared = await prepare({ pulumi: true, docker: "install", baseImage: true, stack });
   const [state, drained] = await Promise.all([readStackState(prepared, stack), skipDrainedHosts(plan)]);
   const [{ objection, warnings }, engines, unreachable] = await Promise.all([
     checkTarget(deploymentOf({ spec, plan, consent }, state)),

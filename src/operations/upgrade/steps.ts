@@ -12,6 +12,7 @@ import {
   slotFor,
   upgradeCommand,
 } from "../../features/upgrade/sides.ts";
+import { heldLock } from "../../lock/lockCluster.ts";
 import { type ClusterPlan, containersWithRole } from "../../model/clusterPlan.ts";
 import { Connections } from "../../postgres/connections.ts";
 import { Patroni } from "../../postgres/patroni.ts";
@@ -59,6 +60,8 @@ export async function verifyAndCutOver(
   await refuseUnsyncedSubscribers(pairs);
   if (!allowDataLoss) for (const pair of pairs) await refuseInactiveSlots(pair);
   await reconcileReplication(pairs);
+  const lock = heldLock(pairs[0]!.from.plan.stack);
+  await lock?.beginCopy(); // the restore test and the comparison read all rows
   await runRestoreTests(pairs, progress);
   await using resources = new AsyncDisposableStack();
   const verified: VerifiedLink[] = [];
@@ -74,6 +77,7 @@ export async function verifyAndCutOver(
       verified.push({ ...link, tools });
     }
   }
+  await lock?.endCopy();
   // Ctrl-C must not leave clients waiting: once writes are paused, the cutover runs to its end.
   return await interruptibly(await prepareCutover(pairs, verified, progress));
 }

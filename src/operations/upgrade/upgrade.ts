@@ -4,6 +4,7 @@ import { describeError } from "../../docker/describeError.ts";
 import { refuseHostsWithOldFiles, refuseUnknownRoutes } from "../../features/clientHosts/lockout.ts";
 import { refuseDrainedHosts } from "../../features/drain/preflight.ts";
 import { upgradeCommand } from "../../features/upgrade/sides.ts";
+import { heldLock, lockCluster, whileCopying } from "../../lock/lockCluster.ts";
 import { repositoryContainers } from "../../model/clusterPlan.ts";
 import { versionOf } from "../../model/postgres/versions.ts";
 import {
@@ -41,6 +42,7 @@ export interface UpgradeOptions {
 export async function runUpgrade(action: Action, options: UpgradeOptions): Promise<number> {
   const { stack } = options;
   await prepareApplied(stack);
+  await using _lock = await lockCluster(readStack(stack).plan, "upgrade");
   const run = async (phase: Phase): Promise<number> => {
     switch (nextStep(phase, action)) {
       case "addNodes":
@@ -67,7 +69,7 @@ export async function runUpgrade(action: Action, options: UpgradeOptions): Promi
         throw new UserError(`Nothing was changed. ${describeNextActions(stack)}`);
     }
   };
-  return run(await readPhase(readStack(stack)));
+  return await run(await readPhase(readStack(stack)));
 }
 
 const withAdvice = (cause: unknown, advice: string) => new UserError(`${describeError(cause)}\n${advice}`, { cause });
@@ -100,7 +102,11 @@ async function addNodes({ stack, rehearsal }: UpgradeOptions, version: number): 
   );
   const takenNames = volumes.flat().map(({ name }) => name.slice(`${stack}-`.length, -"-data".length));
   const extended = readStack(stack, withUpgradeNodes(stack, declared.text, version, takenNames));
-  const result = await forecast(declared, version, createProgress(), rehearsal !== false);
+  const result = await whileCopying(stack, () => forecast(declared, version, createProgress(), rehearsal !== false));
+  if (readStack(stack).text !== declared.text)
+    throw new UserError(
+      "The stack file was edited during the rehearsal. The upgrade was not started: run this command again.",
+    );
   if (result.obstacles.length > 0)
     throw new UserError(`${renderForecast(result, version)}\nThe upgrade was not started.`);
   say(renderForecast(result, version));
@@ -113,6 +119,7 @@ async function addNodes({ stack, rehearsal }: UpgradeOptions, version: number): 
 async function replicate(stack: string): Promise<number> {
   const exitCode = await applyStackFile(stack);
   if (exitCode !== 0) return exitCode;
+  await heldLock(stack)?.beginCopy();
   await withPairs(readStack(stack).plan, (pairs) => startReplication(pairs, createProgress())).catch((error) => {
     throw withAdvice(error, "Clients are not affected. Repeat the command to resume.");
   });
@@ -140,6 +147,7 @@ async function cutOver({ stack, allowDataLoss = false, allowLockout }: UpgradeOp
     if (slotsWithDuplicates.length > 0)
       say(`The CDC client of slot ${slotsWithDuplicates.join(", ")} may receive the last changes twice.`);
   }
+  await heldLock(stack)?.endCopy(); // if the comparison has failed
   await interruptibly(() => recoverCutover(stack));
   if (outcome.status === "rejected" && readStack(stack).current === current)
     throw withAdvice(outcome.reason, `Clients still write to PostgreSQL ${current}.`);

@@ -24,7 +24,8 @@ test.each([
 
   await expect(cluster.up()).rejects.toThrow(refusal);
   await expect(cluster.pulumi("up", "--yes", "--skip-preview")).rejects.toThrow(refusal);
-  // `up` first asks the arbiters which hosts are drained.
-  const isRead = (request: string) => /^GET |^POST \/containers\/\w+-arbiter-h\d\/exec$/.test(request);
+  // `up` first takes its lock, and asks the arbiters which hosts are drained.
+  const isRead = (request: string) =>
+    /^GET |^POST \/volumes\/create$|^POST \/containers\/\w+-arbiter-h\d\/exec$/.test(request);
   expect(engines.flatMap(({ asked }) => asked).filter((request) => !isRead(request))).toEqual([]);
 });

@@ -1,5 +1,5 @@
-import { type Cost, costs } from "../../../../src/model/change.ts";
-import type { ClusterPlan } from "../../../../src/model/clusterPlan.ts";
+import { type Cost, costs } from "../../../src/model/change.ts";
+import type { ClusterPlan } from "../../../src/model/clusterPlan.ts";
 
 /** What a reader learns from the impact that a preview prints. Pulumi's own list of resources does not count. */
 export class Announcement {
