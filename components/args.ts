@@ -162,7 +162,7 @@ export interface ClusterArgs {
     readonly databases?: readonly string[];
     /** The maximum number of concurrent connections of the role. Allowed: a whole number from 1 to 10000. Default: no limit. */
     readonly connectionLimit?: number;
-    /** `true` drops the role and terminates its sessions. This fails while the role owns objects or has been granted privileges on them. Allowed: true, false. Default: `false`. */
+    /** `true` drops the role and terminates its sessions. `up` refuses that while the role owns objects or has been granted privileges on them. Allowed: true, false. Default: `false`. */
     readonly remove?: boolean;
   }[];
   /** Logical replication slots for change data capture (CDC) clients such as Debezium. They are synchronized to the standbys, so they survive a failover. Deleting an entry does not drop its slot: use `remove`. */
@@ -173,7 +173,7 @@ export interface ClusterArgs {
     readonly plugin?: "pgoutput" | "wal2json" | "test_decoding";
     /** The database whose changes the slot delivers. It cannot be changed on an existing slot. Allowed: a declared database. Default: `database`. */
     readonly database?: string;
-    /** `true` drops the slot, and its unread changes are lost. Allowed: true, false. Default: `false`. */
+    /** `true` drops the slot, and the publication that was created with it. The unread changes are lost. Allowed: true, false. Default: `false`. */
     readonly remove?: boolean;
   }[];
   /** Connection pooling with PgBouncer, on a separate port. During a switchover or a restart, its clients wait instead of being disconnected. See docs/how-to/connection-pooling.md. */

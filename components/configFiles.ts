@@ -64,8 +64,9 @@ function renderSecretFiles({ spec, secrets }: ClusterContext, { databaseHostFile
   });
 }
 
-/** The hook does not read these fields, so an edit of them should not rerun it. */
+/** The hook does not read these fields, so an edit of them should not rerun it. Of the ports, it reads those of the subscribers. */
 function withoutUnusedFields(container: ContainerPlan) {
   const { command, ports, metrics, cpuShares, aliases, startsServers, ...used } = container;
-  return used;
+  const subscriberPorts = container.role === "proxy" ? ports.filter(({ key }) => key.startsWith("nodes[")) : [];
+  return { ...used, ...(subscriberPorts.length > 0 && { ports: subscriberPorts }) };
 }

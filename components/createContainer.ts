@@ -3,7 +3,7 @@ import * as docker from "@pulumi/docker";
 import * as pulumi from "@pulumi/pulumi";
 import { withDockerHost } from "../src/docker/engine.ts";
 import type { ContainerPlan } from "../src/model/clusterPlan.ts";
-import { containerArgs, portsLabel } from "../src/plan/containerArgs.ts";
+import { containerArgs, portsLabel } from "./containers.ts";
 import type { ClusterContext } from "./context.ts";
 import { hostOfContainer, type PerHost } from "./hosts.ts";
 import { chooseImage, type Images } from "./image.ts";

@@ -1,5 +1,5 @@
 import * as docker from "@pulumi/docker";
-import { dockerLabels } from "../src/plan/containerArgs.ts";
+import { dockerLabels } from "./containers.ts";
 import type { ClusterContext } from "./context.ts";
 import { type PerHost, perHost } from "./hosts.ts";
 

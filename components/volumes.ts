@@ -4,7 +4,7 @@ import { provideDataVolume } from "../src/cluster/nodes/dataFolder.ts";
 import { findPingError } from "../src/docker/clusterContainers.ts";
 import { engineAt } from "../src/docker/engine.ts";
 import { backupSecretsVolume, type NodePlan, stateVolume } from "../src/model/clusterPlan.ts";
-import { dockerLabels } from "../src/plan/containerArgs.ts";
+import { dockerLabels } from "./containers.ts";
 import type { ClusterContext, Host } from "./context.ts";
 import { hostOfContainer, type PerHost, perHost } from "./hosts.ts";
 import type { Images } from "./image.ts";

@@ -1,90 +1,59 @@
 import { isDeepStrictEqual } from "node:util";
-import type Docker from "dockerode";
-import { imageNamePrefix, imageOf } from "../docker/buildImage.ts";
-import type { PortBinding } from "../docker/ports.ts";
-import { withSni } from "../model/buildArgs.ts";
+import { describeLogging } from "../features/logging/feature.ts";
+import type { ImageSpec } from "../model/buildArgs.ts";
+import { buildArgsOf, withSni } from "../model/buildArgs.ts";
 import type { Declared } from "../model/change.ts";
-import type { ClusterPlan, PortPlan } from "../model/clusterPlan.ts";
-import { allContainers } from "../model/clusterPlan.ts";
+import type { ClusterPlan, ContainerPlan, PortPlan } from "../model/clusterPlan.ts";
+import { allContainers, bindMountsOf } from "../model/clusterPlan.ts";
 import type { ClusterSpec } from "../model/clusterSpec.ts";
-import { labels } from "../model/labels.ts";
-import { otherVersionOf, versionOf } from "../model/postgres/versions.ts";
-import { containerArgs, imageVersionOf } from "./containerArgs.ts";
+import { otherVersionOf, versionOf, versionOfNode } from "../model/postgres/versions.ts";
 
 /** A planned or deployed container, reduced to what a stack file can change and Docker cannot change in place. */
 export interface ContainerShape {
   readonly name: string;
   readonly host: string | undefined;
-  readonly image: string;
+  /** As from `imageVariantOf`, or the name of an undeclared variant. Undefined for an image of another release. */
+  readonly image: string | undefined;
   readonly command: readonly string[];
   readonly ports: readonly Omit<PortPlan, "key">[];
-  /** Each as `source:path`. */
-  readonly volumes: readonly string[];
+  /** The bind mounts, each as `folder:path`. */
+  readonly folders: readonly string[];
   readonly logging: string | undefined;
-  /** In megabytes. Undefined in a plan means that any value will do, as for `subnet`. */
+  /** In bytes. Undefined in a plan means that any value will do, as for `subnet`. */
   readonly shmSize: number | undefined;
   readonly subnet: string | undefined;
 }
 
-/** `containerArgs` returns plain values for plain inputs. */
-interface PlainArgs extends Pick<ContainerShape, "image" | "command" | "shmSize"> {
-  readonly ports?: readonly { readonly ip: string; readonly external: number; readonly internal: number }[];
-  readonly volumes: readonly {
-    readonly volumeName?: string;
-    readonly hostPath?: string;
-    readonly containerPath: string;
-  }[];
-  readonly labels: readonly { readonly label: string; readonly value: string }[];
-}
+export const sortPorts = (ports: ContainerShape["ports"]) => ports.toSorted((a, b) => a.external - b.external);
 
-const sortPorts = (ports: ContainerShape["ports"]) => ports.toSorted((a, b) => a.external - b.external);
+/** Tells apart the images that the current sources produce. */
+export const imageVariantOf = (spec: ImageSpec): string => JSON.stringify(buildArgsOf(spec));
 
-/** From the same arguments that Pulumi gets. */
+/** A property test compares this with the arguments that Pulumi gets (components/containers.ts). */
 export function plannedShapes({ spec, plan }: Declared): ContainerShape[] {
-  const versions = [versionOf(spec), otherVersionOf(spec) ?? []].flat();
-  const images = new Map(versions.map((postgres) => [postgres, imageOf({ ...spec, postgres }).name]));
-  return allContainers(plan).map((planned) => {
-    const { name, host, volumeMount } = planned;
-    const own = { [name]: { name: volumeMount?.volume ?? "" } };
-    const volumes = { config: { name: plan.configVolume }, alive: { name: plan.aliveVolume }, own };
-    const image = images.get(imageVersionOf(spec, planned))!;
-    const args = containerArgs({ plan, image, network: plan.network, volumes }, planned) as PlainArgs;
-    return {
-      name,
-      host,
-      image,
-      command: args.command,
-      ports: sortPorts((args.ports ?? []).map(({ ip, external, internal }) => ({ address: ip, external, internal }))),
-      volumes: args.volumes.map((each) => `${each.volumeName ?? each.hostPath}:${each.containerPath}`).sort(),
-      logging: args.labels.find(({ label }) => label === labels.logging)?.value,
-      shmSize: args.shmSize,
-      subnet: plan.subnet,
-    };
-  });
+  return allContainers(plan).map((planned) => ({
+    name: planned.name,
+    host: planned.host,
+    image: imageVariantOf({ ...spec, postgres: imageVersionOf(spec, planned) }),
+    command: planned.command,
+    ports: sortPorts(planned.ports.map(({ key: _, ...port }) => port)),
+    folders: [...bindMountsOf([planned]), planned.installs ?? []]
+      .flat()
+      .map(({ host, path }) => `${host}:${path}`)
+      .sort(),
+    logging: plan.logging && describeLogging(plan),
+    shmSize: plan.nodes.find(({ name }) => name === planned.name)?.resources.shmSize,
+    subnet: plan.subnet,
+  }));
 }
 
-export function deployedShape(
-  { Config, HostConfig }: Docker.ContainerInspectInfo,
-  place: Pick<ContainerShape, "host" | "subnet">,
-): ContainerShape {
-  const bindings: Record<string, PortBinding[] | null> = HostConfig.PortBindings ?? {};
-  const ports = Object.entries(bindings).flatMap(([port, all]) =>
-    (all ?? []).map(({ HostIp, HostPort }) => ({
-      address: HostIp,
-      external: Number(HostPort),
-      internal: Number.parseInt(port, 10),
-    })),
-  );
-  return {
-    ...place,
-    name: Config.Labels[labels.node]!,
-    image: Config.Image,
-    command: Config.Cmd,
-    ports: sortPorts(ports),
-    volumes: (HostConfig.Binds ?? []).map((bind) => bind.split(":", 2).join(":")).sort(),
-    logging: Config.Labels[labels.logging],
-    shmSize: HostConfig.ShmSize! / 2 ** 20,
-  };
+/** The PostgreSQL version of a container's image. It differs from the cluster's only during a major upgrade. */
+export function imageVersionOf(spec: ClusterSpec, { name, startsServers, staysConnected }: ContainerPlan): number {
+  const node = spec.nodes.find((each) => each.name === name);
+  if (node) return versionOfNode(spec, node);
+  if (staysConnected) return versionOf(spec);
+  // Other containers keep the older image until the upgrade is done, because replacing a proxy drops connections.
+  return startsServers ?? Math.min(versionOf(spec), otherVersionOf(spec) ?? Infinity);
 }
 
 /** For each existing container that `declared` replaces, by name: the properties that differ. */
@@ -101,7 +70,7 @@ export function findReplacements(
       shmSize: planned.shmSize ?? old.shmSize,
       subnet: planned.subnet ?? old.subnet,
       ...(staysConnected &&
-        old.image.startsWith(imageNamePrefix()) &&
+        old.image !== undefined &&
         sufficesForPooler(declared.spec, old.image) && { image: old.image }),
     };
     const keys = (Object.keys(wanted) as (keyof ContainerShape)[]).filter(

@@ -163,7 +163,7 @@ export class Patroni {
    * also "streaming" while still connected to the old primary. Empty if the leader does not respond.
    */
   async streamingStandbys(leader: string): Promise<readonly string[]> {
-    return listStreamingStandbys(this.container(leader));
+    return parseStreamingStandbys(await this.request(leader, "GET", "/health"));
   }
 
   /**
@@ -249,9 +249,8 @@ export class Patroni {
   }
 }
 
-/** See `Patroni.streamingStandbys`. */
-export async function listStreamingStandbys(leader: Container): Promise<readonly string[]> {
-  const response = await requestPatroni(leader, "GET", "/health");
+/** From a leader's response to `GET /health`. */
+export function parseStreamingStandbys(response: PatroniResponse | undefined): readonly string[] {
   if (response?.status !== 200) return [];
   const { replication = [] }: { replication?: readonly { application_name: string; state: string }[] } = JSON.parse(
     response.body,

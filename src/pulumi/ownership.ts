@@ -14,9 +14,8 @@ import type { RecordedResource } from "./state.ts";
  * `quorum`. Undefined in a clone, and in a project created by an earlier `init`.
  */
 export function projectId(project: string = projectDir): string | undefined {
-  const id = parseDocument(ifFileExists(() => readFileSync(join(project, "Pulumi.yaml"), "utf8")) ?? "").get(
-    "projectId",
-  );
+  const text = ifFileExists(() => readFileSync(join(project, "Pulumi.yaml"), "utf8")) ?? "";
+  const id = text.includes("projectId") ? parseDocument(text).get("projectId") : undefined;
   return id === undefined || id === null ? undefined : String(id);
 }
 

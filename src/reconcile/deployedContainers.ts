@@ -1,12 +1,16 @@
+import type Docker from "dockerode";
+import { imageNamePrefix, imageOf } from "../docker/buildImage.ts";
 import { findUnreachableHosts } from "../docker/clusterContainers.ts";
 import { Container, hasStatusCode, ignoreNotFound } from "../docker/container.ts";
 import { engineAt } from "../docker/engine.ts";
+import type { PortBinding } from "../docker/ports.ts";
 import { allHosts } from "../model/addresses.ts";
 import type { ClusterPlan } from "../model/clusterPlan.ts";
 import type { HostSpec } from "../model/clusterSpec.ts";
 import { labels } from "../model/labels.ts";
+import { versionOf } from "../model/postgres/versions.ts";
 import type { ContainerShape } from "../plan/containerShapes.ts";
-import { deployedShape } from "../plan/containerShapes.ts";
+import { imageVariantOf, sortPorts } from "../plan/containerShapes.ts";
 
 export interface DeployedContainer extends ContainerShape {
   /** Refers to the container by its id, and so never to its replacement. */
@@ -19,11 +23,21 @@ export interface DeployedContainer extends ContainerShape {
 export async function readDeployedContainers(plan: ClusterPlan): Promise<DeployedContainer[]> {
   const hosts = allHosts(plan);
   const unreachable = await findUnreachableHosts({ hosts });
-  const perHost = hosts.filter(({ name }) => !unreachable.has(name)).map((host) => readOnHost(plan, host));
+  const specs = [...new Set(plan.nodes.map(versionOf))].map((postgres) => ({ ...plan, postgres }));
+  const [prefix, variants] = [
+    imageNamePrefix(),
+    new Map(specs.map((each) => [imageOf(each).name, imageVariantOf(each)])),
+  ];
+  const variantOf = (image: string) => (image.startsWith(prefix) ? (variants.get(image) ?? image) : undefined);
+  const perHost = hosts.filter(({ name }) => !unreachable.has(name)).map((host) => readOnHost(plan, host, variantOf));
   return (await Promise.all(perHost)).flat();
 }
 
-async function readOnHost(plan: ClusterPlan, host: HostSpec): Promise<DeployedContainer[]> {
+async function readOnHost(
+  plan: ClusterPlan,
+  host: HostSpec,
+  variantOf: (image: string) => ContainerShape["image"],
+): Promise<DeployedContainer[]> {
   const engine = engineAt(host.docker);
   const filters = { label: [`${labels.stack}=${plan.stack}`, labels.node] };
   const network = plan.subnet ? await engine.getNetwork(plan.network).inspect().catch(ignoreNotFound) : undefined;
@@ -33,9 +47,40 @@ async function readOnHost(plan: ClusterPlan, host: HostSpec): Promise<DeployedCo
     const info = await handle.inspect().catch(ignoreNotFound);
     if (!info) return [];
     const container = new Container(info.Name.slice(1), engine, host);
-    return { ...deployedShape(info, place), handle, container, isRunning: info.State.Running };
+    return {
+      ...deployedShape(info, { ...place, image: variantOf(info.Config.Image) }),
+      handle,
+      container,
+      isRunning: info.State.Running,
+    };
   });
   return (await Promise.all(inspected)).flat();
+}
+
+function deployedShape(
+  { Config, HostConfig }: Docker.ContainerInspectInfo,
+  known: Pick<ContainerShape, "host" | "subnet" | "image">,
+): ContainerShape {
+  const bindings: Record<string, PortBinding[] | null> = HostConfig.PortBindings ?? {};
+  const ports = Object.entries(bindings).flatMap(([port, all]) =>
+    (all ?? []).map(({ HostIp, HostPort }) => ({
+      address: HostIp,
+      external: Number(HostPort),
+      internal: Number.parseInt(port, 10),
+    })),
+  );
+  return {
+    ...known,
+    name: Config.Labels[labels.node]!,
+    command: Config.Cmd,
+    ports: sortPorts(ports),
+    folders: (HostConfig.Binds ?? [])
+      .filter((bind) => bind.startsWith("/"))
+      .map((bind) => bind.replace(/:r[ow]$/, ""))
+      .sort(),
+    logging: Config.Labels[labels.logging],
+    shmSize: HostConfig.ShmSize,
+  };
 }
 
 /** Stops a container that Pulumi is about to replace or remove, and may be stopping already. */

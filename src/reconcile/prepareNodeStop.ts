@@ -2,7 +2,7 @@ import { readCloneProgress, withoutRate } from "../cluster/nodes/awaitMembers.ts
 import { awaitQuorumStandby, membersSeenBy, switchOver } from "../cluster/nodes/switchover.ts";
 import { containerOf } from "../docker/clusterContainers.ts";
 import type { ClusterPlan } from "../model/clusterPlan.ts";
-import { isRunningPrimary, isServing, listStreamingStandbys } from "../postgres/patroni.ts";
+import { isRunningPrimary, isServing, parseStreamingStandbys, requestPatroni } from "../postgres/patroni.ts";
 import { RecoveryWatch } from "../postgres/recoveryWatch.ts";
 import { commandLine } from "../util/commandLine.ts";
 import { until, untilOrTimeout } from "../util/until.ts";
@@ -61,7 +61,9 @@ async function awaitStandbys(
     const members = await membersSeenBy(node.container);
     // A primary knows better than etcd, which still lists a stopped standby for some seconds.
     const isPrimary = members.find(isRunningPrimary)?.name === node.name;
-    const connected = isPrimary ? await listStreamingStandbys(node.container) : standbys;
+    const connected = isPrimary
+      ? parseStreamingStandbys(await requestPatroni(node.container, "GET", "/health"))
+      : standbys;
     const streaming = standbys.filter(
       (name) => connected.includes(name) && members.some((each) => each.name === name && isServing(each)),
     );

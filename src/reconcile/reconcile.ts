@@ -87,7 +87,12 @@ export async function reconcileCluster(
   const archiving = diagnose(fullPlan, await checkArchiving(await withoutDrainedHosts(fullPlan)));
   if (archiving.every(({ ok }) => ok)) return { ...report, findings: [...report.findings, ...archiving] };
   const findings = [...report.findings.filter(({ code }) => code !== "not begun"), ...archiving];
-  return { ...report, ok: false, findings, recovery: "New commits are not being backed up." };
+  return {
+    ...report,
+    ok: false,
+    findings,
+    recovery: "Backups and point-in-time recovery are affected: a repository gets no new WAL",
+  };
 }
 
 /** Adds what `status` knows to the error of a cluster that does not come up. */

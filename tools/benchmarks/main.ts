@@ -9,6 +9,7 @@ import { runDrill } from "../../src/operations/drill/drill.ts";
 import type { ScenarioName } from "../../src/operations/drill/scenarioNames.ts";
 import { Witness } from "../../src/operations/drill/witness.ts";
 import { prepare } from "../../src/toolchain/prepare.ts";
+import { checkOut } from "../../tests/support/checkOut.ts";
 import { startCluster, TestCluster } from "../../tests/support/cluster.ts";
 import { largeArchiveBenchmark, recoveryBenchmark } from "./archive.ts";
 import { backupContestants, backupLatencyContestants, restoreContestants, standbyContestants } from "./backups.ts";
@@ -23,7 +24,7 @@ import { inputsBenchmark } from "./inputs.ts";
 import { maintenanceBenchmark } from "./maintenance.ts";
 import { poolContestants } from "./pool.ts";
 import { releaseBenchmark, releaseHostBenchmark } from "./release.ts";
-import { type Benchmark, measureSeconds, type Run } from "./run.ts";
+import { type Benchmark, lastRelease, measureSeconds, type Run } from "./run.ts";
 import { siteContestants } from "./sites.ts";
 import { sizeBenchmark } from "./size.ts";
 import { statusBenchmark } from "./status.ts";
@@ -106,13 +107,20 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   again: {
     title: "`up` without an edit (ours verified)",
     unit: "s",
-    targets: [{ of: "npm run up", over: "bare Pulumi program", atMost: 1.4 }],
+    targets: [
+      { of: "npm run up", over: "bare Pulumi program", atMost: 1.4 },
+      { of: "npm run up", over: lastRelease, atMost: 1.15 },
+    ],
     async contestants(resources) {
       const cluster = resources.use(await startCluster("quorum"));
+      const released = resources.use(await TestCluster.create({ mode: "quorum" }));
+      checkOut(released, lastRelease);
+      await released.up();
       const bare = resources.use(new BarePulumi(27));
       await bare.create();
       return [
         async () => ({ "npm run up": await measureSeconds(() => cluster.up()) }),
+        async () => ({ [lastRelease]: await measureSeconds(() => released.up()) }),
         async () => ({ "bare Pulumi program": await measureSeconds(() => bare.up()) }),
       ];
     },

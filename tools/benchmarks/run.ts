@@ -22,4 +22,4 @@ export async function measureSeconds(work: () => Promise<unknown>): Promise<numb
 }
 
 /** The baseline of the benchmarks that look for regressions. */
-export const lastRelease = "e1260a4d";
+export const lastRelease = "b5db8c5b";

@@ -29,9 +29,9 @@ export async function checkArchiving(plan: ClusterPlan): Promise<Finding[]> {
 
 async function checkScope(plan: ClusterPlan, scope: ScopePlan, service: BackupService): Promise<Finding> {
   const name = backupContainerFor(plan, scope.name, service);
-  const check = service.kind === "second" ? "second-backup" : "archive";
   const label = plan.scopes.length > 1 ? scope.name : undefined;
-  const passed = pass(check, "new WAL has reached the repository", label);
+  const repository = service.kind === "second" ? "the second repository" : "the repository";
+  const passed = pass("archive", `new WAL has reached ${repository}`, label);
   const newestFiles = new Set<string>();
   let reason = "";
   // Repeated, because the backup container may be creating the stanza, or loading a new certificate.
@@ -49,15 +49,15 @@ async function checkScope(plan: ClusterPlan, scope: ScopePlan, service: BackupSe
       (each) => each.scope === scope.name,
     )!;
     if (code && fault && failures > limits.backupFailures)
-      return fail(check, fault, remedyFor(code, plan, scope, service), label);
+      return fail("archive", fault, remedyFor(code, plan, scope, service), label);
     // The new file may be at the end of a long queue.
     if (newestWal && reason.includes("was not archived before")) newestFiles.add(newestWal);
     return newestFiles.size > 1 ? passed : undefined;
   };
-  const timer = setTimeout(() => say(`${name}: waiting for WAL of ${scope.name} to reach the repository`), 10_000);
+  const timer = setTimeout(() => say(`${name}: waiting for WAL of ${scope.name} to reach ${repository}`), 10_000);
   const finding = await untilOrTimeout(attempt, { timeout: timeoutMs, interval: 1_000 }).finally(() =>
     clearTimeout(timer),
   );
   const remedy = `fix that error, and run \`up\` again. For details: ${logsCommand(plan.stack, name)}`;
-  return finding ?? fail(check, `no backup can be taken: ${reason}`, remedy, label);
+  return finding ?? fail("archive", `no backup can be taken for ${repository}: ${reason}`, remedy, label);
 }

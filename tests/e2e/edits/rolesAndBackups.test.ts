@@ -56,7 +56,7 @@ test("`up` fails if new WAL cannot reach the repository", async () => {
   await cluster.shell("backup", `chmod u-w $(${folders})`);
   cluster.configure({ parameters: { work_mem: "8MB" } });
   const { exitCode, stdout } = await cluster.try("up", "--yes");
-  expect(stdout).toMatch(/FAIL .*no backup can be taken: .*was not archived/s);
+  expect(stdout).toMatch(/FAIL .*no backup can be taken .*was not archived/s);
   expect(exitCode).not.toBe(0);
   await cluster.shell("backup", `chmod u+w $(${folders})`);
   await cluster.up();

@@ -26,7 +26,7 @@ const laterKeys = async (revision: string) => {
   };
 };
 
-test.each(["e1260a4d", "e3b3fbd4", "0ca4dfa1", "d2f9de3", "eaf26dc"])(
+test.each(["b5db8c5b", "e1260a4d", "e3b3fbd4", "0ca4dfa1", "d2f9de3", "eaf26dc"])(
   "%s, with every key: one up takes it over, with its data, backups and connection strings",
   async (revision) => {
     const folder = mkdtempSync(join(tmpdir(), "postgres-cluster-backups-"));

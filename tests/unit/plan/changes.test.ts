@@ -42,7 +42,7 @@ test("a replaced container is reported exactly once, even if no edit explains it
   expect(withReplacedContainers(compareDeclarations(before, before), before.plan, all).list).toMatchObject([
     { cost: "proxy", nodes: ["proxy"], byCode: true },
     { cost: "replace", nodes: [], text: "container changed: image", byCode: true },
-    { cost: "inPlace", nodes: ["arbiter"] },
+    { cost: "service", nodes: ["arbiter"] },
   ]);
   const edited = compareDeclarations(before, declared({ port: 6000, resources: { shmSize: "1GB" } }));
   const changedArgs = { proxy: ["ports"], ...Object.fromEntries(names.map((name) => [name, ["shmSize"]])) };

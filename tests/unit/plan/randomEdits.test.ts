@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { expect, test } from "vitest";
 import { stringify } from "yaml";
+import { containerArgs } from "../../../components/containers.ts";
 import type { Changes, Declared } from "../../../src/model/change.ts";
 import { allContainers } from "../../../src/model/clusterPlan.ts";
 import { modes } from "../../../src/model/clusterSpec.ts";
@@ -8,7 +9,6 @@ import type { Keys } from "../../../src/model/keys/key.ts";
 import { compareDeclarations } from "../../../src/plan/changes/compare.ts";
 import { compareDeployed } from "../../../src/plan/changes/compareDeployed.ts";
 import { renderChanges } from "../../../src/plan/changes/review.ts";
-import { containerArgs } from "../../../src/plan/containerArgs.ts";
 import { plannedShapes } from "../../../src/plan/containerShapes.ts";
 import { planCluster } from "../../../src/plan/planCluster.ts";
 import { specEnvironment, specFromEnvironment } from "../../../src/plan/recordedSpec.ts";

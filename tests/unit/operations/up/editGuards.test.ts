@@ -35,6 +35,13 @@ const onlyWest = { applied: twoSites, edit: { hosts: ["b@west"] } };
 const restart = { parameters: { shared_buffers: "200MB" } };
 const withoutPostgis = { applied: { databases: [{ name: "app", extensions: ["postgis"] }] }, edit: { databases: [] } };
 const withLocale = { edit: { databases: [{ name: "crm", locale: "de-DE" }] } };
+const removedRole = { edit: { roles: [{ name: "etl", remove: true }] } };
+const newSlot = { edit: { slots: [{ name: "cdc" }] } };
+const slotWith = (plugin: string) => () => [{ name: "cdc", plugin, database: "app" }];
+const published = {
+  applied: { mode: "logical", publisher: "pg-a", nodes: [{ name: "pg-a" }, { name: "pg-b", port: 6000 }] },
+  edit: { publications: [{ name: "p", tables: ["public.t"] }] },
+};
 const renamed = { edit: { database: "store" } };
 const secondNode = { nodes: [{ name: "pg-a" }, { name: "pg-b" }] };
 const newPasswords = { edit: { rotation: { passwords: 2 } } };
@@ -132,6 +139,33 @@ testGuards(
       ["it does not exist", { ...withLocale, arrange: withPrimary }, passes],
       ["it exists", { ...withLocale, arrange: withPrimary, query: () => [{ locale: "fr-FR" }] }, /^refuse.*fr-FR/],
       ["no primary", { ...withLocale, ...noPrimary }, unknown],
+    ],
+    "whether a removed role still has objects": [
+      ["it has none", { ...removedRole, arrange: withPrimary }, passes],
+      [
+        "it has some",
+        {
+          ...removedRole,
+          arrange: withPrimary,
+          query: (sql) => (sql.includes("pg_shdepend") ? [{ database: "app", owner: "app" }] : []),
+        },
+        /^refuse.*reassign owned by/s,
+      ],
+      ["no primary", { ...removedRole, ...noPrimary }, unknown],
+    ],
+    "whether a slot exists with another plugin or database": [
+      ["it is as declared", { ...newSlot, arrange: withPrimary, query: slotWith("pgoutput") }, passes],
+      ["it differs", { ...newSlot, arrange: withPrimary, query: slotWith("wal2json") }, /^refuse.*remove: true/],
+      ["no primary", { ...newSlot, ...noPrimary }, unknown],
+    ],
+    "whether a subscriber has local rows in a newly published table": [
+      ["it has none", { ...published, arrange: withPrimary }, passes],
+      [
+        "it has some",
+        { ...published, arrange: withPrimary, query: () => [{ name: "public.t" }] },
+        /^refuse.*delete_from/s,
+      ],
+      ["no primary", { ...published, ...noPrimary }, unknown],
     ],
     "whether containers can move to other hosts": [
       ["the old host answers", backupsMoved, passes],
