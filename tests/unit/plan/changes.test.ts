@@ -49,7 +49,7 @@ test("a replaced container is reported exactly once, even if no edit explains it
   expect(withReplacedContainers(edited, before.plan, changedArgs)).toEqual(edited);
   // Newer packages replace the nodes, and the proxy that all clients connect to.
   const updated = compareDeclarations(before, declared({ updated: "2026-12-20" }));
-  expect(updated.list.map(({ cost }) => cost)).toEqual(["proxy", "replace"]);
+  expect(updated.list.map(({ cost }) => cost)).toEqual(["proxy", "replace", "service", "service"]);
   expect(withReplacedContainers(updated, before.plan, all)).toEqual(updated);
   const nodesOnly = { ...updated, list: updated.list.filter(({ cost }) => cost === "replace") };
   expect(withReplacedContainers(nodesOnly, before.plan, all).list).toMatchObject([

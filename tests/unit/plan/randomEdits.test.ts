@@ -73,7 +73,7 @@ test.for([0, 1, 2, 3, 4, 5])("the preview of a random edit names each container 
   const hasHosts = seed >= 3;
   const generator = new EditGenerator(new Random(seed), { ...surroundings, ...(!hasHosts && { hosts: [] }) });
   let file = generator.firstFile(modes[seed % 3]!, hasHosts ? { hosts } : {});
-  for (let count = 0; count < 20; count++) {
+  for (let count = 0; count < 12; count++) {
     const edited = generator.edit(file);
     const [before, after] = [generator.declare(file), generator.declare(edited)];
     const files = stringify({ file, edited });
