@@ -72,14 +72,14 @@ export class EditGenerator {
     const keys = Object.keys(this.values);
     const keysInUse = keys.filter((key) => placesOf(file, key).some((place) => place.get() !== undefined));
     const mutations: readonly (readonly [weight: number, run: () => void])[] = [
-      [9, () => this.setKey(file, random.pick(keys))],
-      [3, () => this.setKey(file, random.pick(disruptiveKeys))],
+      [11, () => this.setKey(file, random.pick(keys))],
+      [5, () => this.setKey(file, random.pick(disruptiveKeys))],
       [3, () => this.setKey(file, random.pick(keysInUse))],
       [2, () => random.pick(placesOf(file, random.pick(keysInUse))).set(undefined)],
       [2, () => delete file[random.pick(Object.keys(file).filter((key) => !["hosts", "postgres"].includes(key)))]],
-      [3, () => this.addEntry(file, random.pick(lists))],
+      [9, () => this.addEntry(file, random.pick(lists))],
       [4, () => this.removeEntry(file, random.pick(lists))],
-      [2, () => this.setKey(file, `${random.pick([...new Set(lists)])}[].name`)],
+      [6, () => this.setKey(file, `${random.pick([...new Set(lists)])}[].name`)],
       [3, () => listOf(file, random.pick([...lists, "hosts"])).reverse()],
       [2, () => this.swapValues(file, [random.pick(keysInUse)])],
       [1, () => this.swapValues(file, portKeys)],

@@ -55,6 +55,7 @@ test("a replaced container is reported exactly once, even if no edit explains it
   expect(withReplacedContainers(nodesOnly, before.plan, all).list).toMatchObject([
     { cost: "proxy", nodes: ["proxy"] },
     {},
+    { cost: "service", nodes: ["arbiter"] },
   ]);
 });
 
