@@ -28,7 +28,7 @@ import { restartContainersOrFail } from "../src/reconcile/restartContainers.ts";
 import type { Rollout } from "../src/reconcile/rollout.ts";
 import { beginRollout } from "../src/reconcile/rollout.ts";
 import { findForeignContainers, withForeign } from "../src/reconcile/stateMismatch.ts";
-import { recordUnfinished } from "../src/runtime/clusterRecord.ts";
+import { findClusterRecord, recordUnfinished } from "../src/runtime/clusterRecord.ts";
 import { redact } from "../src/util/redact.ts";
 import { UserError } from "../src/util/userError.ts";
 import type { Identity, Survey } from "./declaration.ts";
@@ -164,6 +164,7 @@ async function prepareUpdate({ plan, spec }: Declared): Promise<Rollout> {
   if (!isMultiHost(spec)) await refuseUnavailableNetwork(plan.network, spec.subnet);
   await restoreImageTags(plan);
   await restartContainersOrFail(plan, say);
-  await recordUnfinished({ plan, spec });
-  return beginRollout({ plan, spec }, { say, isPartial: await isPartialUpdate(plan) });
+  const record = await findClusterRecord({ plan });
+  if (record) await recordUnfinished({ plan, spec }, record);
+  return beginRollout({ plan, spec }, { say, applied: record?.plan, isPartial: await isPartialUpdate(plan) });
 }

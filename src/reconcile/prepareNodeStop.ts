@@ -8,6 +8,7 @@ import { commandLine } from "../util/commandLine.ts";
 import { until, untilOrTimeout } from "../util/until.ts";
 import { UserError } from "../util/userError.ts";
 import { type DeployedContainer, stopDeployed } from "./deployedContainers.ts";
+import { mayBePrimary } from "./losses.ts";
 
 interface Update {
   readonly plan: ClusterPlan;
@@ -29,9 +30,9 @@ export async function prepareNodeStop(
   const { plan, deployed, say } = update;
   const findLeader = async () => (await membersSeenBy(node.container)).find(({ role }) => role.endsWith("leader"));
   const leader = await untilOrTimeout(findLeader, { timeout: 10_000, interval: 250 }); // an election may be under way
-  if (leader?.role !== "leader") return;
-  const isPrimary = leader.name === node.name;
-  const standbys = others.filter((name) => name !== leader.name);
+  const isPrimary = leader ? leader.name === node.name && leader.role === "leader" : await mayBePrimary(node.container);
+  if (!isPrimary && leader?.role !== "leader") return;
+  const standbys = others.filter((name) => name !== leader?.name);
   const needed = Math.min(standbys.length, (plan.synchronous?.number ?? 0) + (isPrimary ? 1 : 0));
   const [successor] = await awaitStandbys(update, node, standbys, needed);
   if (!isPrimary) return;

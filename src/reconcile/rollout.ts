@@ -1,6 +1,7 @@
 import { containerOf, withoutUnreachableNodes } from "../docker/clusterContainers.ts";
+import { findHost } from "../model/addresses.ts";
 import type { Declared } from "../model/change.ts";
-import type { ContainerPlan } from "../model/clusterPlan.ts";
+import type { ClusterPlan, ContainerPlan } from "../model/clusterPlan.ts";
 import { allContainers } from "../model/clusterPlan.ts";
 import { onSameSite } from "../model/sites.ts";
 import { findReplacements } from "../plan/containerShapes.ts";
@@ -10,6 +11,7 @@ import { prepareNodeStop } from "./prepareNodeStop.ts";
 import { awaitPromotion, prepareNodes } from "./prepareNodes.ts";
 
 interface RolloutOptions {
+  readonly applied: ClusterPlan | undefined;
   readonly say: (line: string) => void;
   /** Pulumi may skip a container that differs from its declaration, as with `--target`. None is stopped in advance then. */
   readonly isPartial: boolean;
@@ -26,9 +28,10 @@ export interface Rollout {
 }
 
 /** Takes the steps that must precede any new config file or container. */
-export async function beginRollout(declared: Declared, { say, isPartial }: RolloutOptions): Promise<Rollout> {
+export async function beginRollout(declared: Declared, { applied, say, isPartial }: RolloutOptions): Promise<Rollout> {
   const { plan } = declared;
   const [deployed, reachable] = await Promise.all([readDeployedContainers(plan), withoutUnreachableNodes(plan)]);
+  if (applied) deployed.push(...(await findNodesOnRemovedHosts(plan, applied, deployed)));
   const replaced = Object.keys(findReplacements(deployed, declared));
   const { earlyNodes, startAfter } = await prepareNodes({ plan: reachable, deployed, replaced, isPartial, say });
   const signals = new Map(allContainers(plan).map(({ name }) => [name, Promise.withResolvers<void>()]));
@@ -82,4 +85,17 @@ export async function beginRollout(declared: Declared, { say, isPartial }: Rollo
       }
     },
   };
+}
+
+/** A node that moves away from a removed host is not new: it may be serving there, even as the primary. */
+async function findNodesOnRemovedHosts(
+  plan: ClusterPlan,
+  applied: ClusterPlan,
+  found: readonly DeployedContainer[],
+): Promise<DeployedContainer[]> {
+  const moving = applied.nodes
+    .filter(({ host }) => host && !findHost(plan.hosts, host))
+    .filter(({ name }) => plan.nodes.some((each) => each.name === name) && !found.some((each) => each.name === name));
+  if (moving.length === 0) return [];
+  return (await readDeployedContainers(applied)).filter(({ name }) => moving.some((each) => each.name === name));
 }

@@ -37,9 +37,7 @@ export async function writeClusterRecord({ plan, spec, found }: ClusterRecord): 
 }
 
 /** Adds an edit to the record before its first change. The post-deploy hook then writes a record without it. */
-export async function recordUnfinished({ plan, spec }: Declared): Promise<void> {
-  const last = await findClusterRecord({ plan });
-  if (!last) return;
+export async function recordUnfinished({ plan, spec }: Declared, last: ClusterRecord): Promise<void> {
   const [applied, ...unfinished] = [last, ...(last.unfinished ?? [])].map((each) => specEnvironment(each.spec));
   const edited = specEnvironment(specFromEnvironment(specEnvironment(spec))); // in the form in which a record is read
   if ([applied, ...unfinished].some((each) => isDeepStrictEqual(each, edited))) return;

@@ -1,7 +1,9 @@
 import { globSync, writeFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { ContainerNotRunning, hasStatusCode } from "../../../src/docker/container.ts";
+import { until } from "../../../src/util/until.ts";
 import { setBreakpoint } from "../../support/breakpoint.ts";
+import type { TestCluster } from "../../support/cluster.ts";
 import type { ClusterOnHosts } from "../../support/clusterOnHosts.ts";
 import { soon } from "../../support/nodes.ts";
 import { crashPoints, type Operation } from "../crashes/crashPoints.ts";
@@ -86,8 +88,8 @@ const injectors: Readonly<Record<FaultKind, Inject>> = {
   },
   async drain({ cluster }, host) {
     // Like a switchover, both commands may fail because of the other faults. `undrain` starts the containers even then.
-    await cluster.try("drain", "--host", `h${host}`);
-    return () => cluster.try("undrain", "--host", `h${host}`);
+    await tryWhenUnlocked(cluster, "drain", "--host", `h${host}`);
+    return () => tryWhenUnlocked(cluster, "undrain", "--host", `h${host}`);
   },
   async switchover({ cluster }) {
     // The command may refuse or fail because of the other faults. It must end, and lose nothing.
@@ -128,4 +130,14 @@ export async function inject(on: ClusterOnHosts, primary: number, fault: Fault):
   await delay(fault.seconds * 1000);
   await end();
   return true;
+}
+
+/** The command of another fault may have the cluster lock. */
+function tryWhenUnlocked(cluster: TestCluster, verb: string, ...options: readonly string[]): Promise<true> {
+  const hasRun = async () => !(await cluster.try(verb, ...options)).stderr.includes(" is locked by ") || undefined;
+  return until(hasRun, {
+    timeout: 900_000,
+    interval: 2_000,
+    onTimeout: () => new Error(`${verb} did not get the lock`),
+  });
 }
