@@ -78,6 +78,7 @@ export class ClusterLock implements AsyncDisposable {
   async announce(): Promise<Holder | undefined> {
     await this.stopRenewing();
     process.on("exit", this.releaseAtExit);
+    const startedAt = Date.now();
     const results = await Promise.allSettled(this.engines.map((engine) => this.renewOn(engine)));
     const views = results.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));
     if (views.length === 0 && results[0]?.status === "rejected")
@@ -85,7 +86,7 @@ export class ClusterLock implements AsyncDisposable {
     for (const { refusal } of views)
       if (refusal) this.options.say(`Warning: a host cannot record the lock of ${this.stack}: ${refusal}`);
     this.abandoned = views.flatMap(({ abandoned }) => abandoned);
-    if (views.length > 0) this.startRenewing();
+    if (views.length > 0) this.startRenewing(startedAt);
     return views.flatMap(({ others }) => others).find(({ isCopying }) => !isCopying || this.options.excludesCopies);
   }
 
@@ -139,14 +140,14 @@ export class ClusterLock implements AsyncDisposable {
     spawnSync(process.execPath, [script, this.stack, lockId, ...addresses], { stdio: "ignore", timeout: 10_000 });
   };
 
-  private startRenewing(): void {
+  private startRenewing(leasedAt: number): void {
     const { command, onLapse } = this.options;
     const message = `\`${command}\` was stopped: it could not renew its lock of ${this.stack} for ${graceMs / 1000} s, so another command may have taken over. This machine was asleep or offline, or Docker did not answer. Run the command again.`;
     const lapse = () => {
       void this.stopRenewing(); // the leases stay, as the evidence that Pulumi's own lock is stale
       onLapse(message);
     };
-    this.watchdog = this.isCopying ? undefined : startWatchdog(lapse);
+    this.watchdog = this.isCopying ? undefined : startWatchdog(lapse, leasedAt);
     this.timer = setInterval(() => {
       const startedAt = Date.now();
       for (const engine of this.engines.filter((each) => !this.renewals.has(each))) {

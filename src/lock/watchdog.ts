@@ -5,8 +5,8 @@ export const graceMs = 40_000;
  * Calls `onLapse` once `feed` has not been called for `graceMs`. Reads the wall clock, because timers do not count the time
  * for which a laptop sleeps. Does not keep the process alive.
  */
-export function startWatchdog(onLapse: () => void): { feed(time: number): void; stop(): void } {
-  let fedAt = Date.now();
+export function startWatchdog(onLapse: () => void, since = Date.now()): { feed(time: number): void; stop(): void } {
+  let fedAt = since;
   const check = () => {
     if (Date.now() - fedAt <= graceMs) return;
     clearInterval(timer);

@@ -41,7 +41,10 @@ async function readOnHost(
   const engine = engineAt(host.docker);
   const filters = { label: [`${labels.stack}=${plan.stack}`, labels.node] };
   const network = plan.subnet ? await engine.getNetwork(plan.network).inspect().catch(ignoreNotFound) : undefined;
-  const place = { host: host.name, subnet: network?.IPAM?.Config?.[0]?.Subnet };
+  const place = {
+    host: host.name,
+    subnet: network?.IPAM?.Config?.find(({ Subnet }) => !Subnet?.includes(":"))?.Subnet,
+  };
   const inspected = (await engine.listContainers({ all: true, filters })).map(async ({ Id }) => {
     const handle = engine.getContainer(Id);
     const info = await handle.inspect().catch(ignoreNotFound);
