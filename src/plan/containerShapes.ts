@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { describeLogging } from "../features/logging/feature.ts";
+import { servicePorts } from "../model/addresses.ts";
 import type { ImageSpec } from "../model/buildArgs.ts";
 import { buildArgsOf, withSni } from "../model/buildArgs.ts";
 import type { Declared } from "../model/change.ts";
@@ -86,9 +87,13 @@ export const sufficesForPooler = ({ serverCertificate }: ClusterSpec, image: str
   !serverCertificate || image.includes(withSni);
 
 /** Whether no node can keep running: the network is replaced, or all ports between the hosts change. */
-export function needsFullStop(existing: readonly ContainerShape[], { containers, subnet }: ClusterPlan): boolean {
+export const needsFullStop = (existing: readonly ContainerShape[], plan: ClusterPlan): boolean =>
+  existing.some((old) => plan.subnet && plan.subnet !== old.subnet) || changesEtcdPorts(existing, plan);
+
+/** etcd then starts without its data. */
+export function changesEtcdPorts(existing: readonly ContainerShape[], { containers }: ClusterPlan): boolean {
   return existing.some((old) => {
-    const etcdPort = containers.find(({ name }) => name === old.name)?.published?.etcd;
-    return (subnet && subnet !== old.subnet) || (etcdPort && !old.ports.some(({ external }) => external === etcdPort));
+    const port = containers.find(({ name }) => name === old.name)?.published?.etcd;
+    return port && !old.ports.some(({ internal, external }) => internal === servicePorts.etcd && external === port);
   });
 }

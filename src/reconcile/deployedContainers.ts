@@ -4,6 +4,7 @@ import { findUnreachableHosts } from "../docker/clusterContainers.ts";
 import { Container, hasStatusCode, ignoreNotFound } from "../docker/container.ts";
 import { engineAt } from "../docker/engine.ts";
 import type { PortBinding } from "../docker/ports.ts";
+import { covers } from "../features/allowList/feature.ts";
 import { allHosts } from "../model/addresses.ts";
 import type { ClusterPlan } from "../model/clusterPlan.ts";
 import type { HostSpec } from "../model/clusterSpec.ts";
@@ -41,10 +42,10 @@ async function readOnHost(
   const engine = engineAt(host.docker);
   const filters = { label: [`${labels.stack}=${plan.stack}`, labels.node] };
   const network = plan.subnet ? await engine.getNetwork(plan.network).inspect().catch(ignoreNotFound) : undefined;
-  const place = {
-    host: host.name,
-    subnet: network?.IPAM?.Config?.find(({ Subnet }) => !Subnet?.includes(":"))?.Subnet,
-  };
+  const actual = network?.IPAM?.Config?.find(({ Subnet }) => !Subnet?.includes(":"))?.Subnet;
+  // An Engine may report 10.80.0.5/24 as 10.80.0.0/24.
+  const isAsDeclared = actual && covers([actual], plan.subnet!) && covers([plan.subnet!], actual);
+  const place = { host: host.name, subnet: isAsDeclared ? plan.subnet : actual };
   const inspected = (await engine.listContainers({ all: true, filters })).map(async ({ Id }) => {
     const handle = engine.getContainer(Id);
     const info = await handle.inspect().catch(ignoreNotFound);

@@ -2,7 +2,7 @@ import { prepareNodeRemoval } from "../cluster/nodes/removeNode.ts";
 import { awaitReplayed, membersSeenBy, switchOver } from "../cluster/nodes/switchover.ts";
 import type { Container } from "../docker/container.ts";
 import type { ClusterPlan, NodePlan } from "../model/clusterPlan.ts";
-import { needsFullStop } from "../plan/containerShapes.ts";
+import { changesEtcdPorts, needsFullStop } from "../plan/containerShapes.ts";
 import { withConnection } from "../postgres/connections.ts";
 import type { Member } from "../postgres/patroni.ts";
 import { isRunningPrimary, isServing, requestPatroni } from "../postgres/patroni.ts";
@@ -42,8 +42,10 @@ export async function prepareNodes(update: Update): Promise<PreparedNodes> {
     await prepareNodeRemoval(old.container, old.name, plan, say);
   const isFullStop = !isPartial && needsFullStop(deployed, plan);
   if (isFullStop) {
-    say("Stopping the cluster, to replace all its containers. If this is interrupted, run `up` again.");
-    await Promise.all(deployed.filter((each) => !isNode(each) && /^(proxy|pool)/.test(each.name)).map(stopDeployed));
+    say("Stopping the cluster, to replace its containers. If this is interrupted, run `up` again.");
+    const endpoints = deployed.filter((each) => !isNode(each) && /^(proxy|pool)/.test(each.name));
+    // Pulumi would not start one that it does not replace.
+    await Promise.all(endpoints.filter(({ name }) => replaced.includes(name)).map(stopDeployed));
   }
 
   for (const scope of plan.scopes.filter(({ nodes }) => nodes.some((name) => replaced.includes(name)))) {
@@ -66,8 +68,8 @@ export async function prepareNodes(update: Update): Promise<PreparedNodes> {
       );
       await stopInOrder(primary, standbys, say);
       prepared.earlyNodes.push(...scope.nodes);
-      // In mode quorum, the election itself finds the node that has every commit, and needs several nodes for that.
-      if (plan.mode === "async" && primary.host === plannedOf(primary)!.host)
+      // In mode quorum, and with a new etcd, the election itself finds the node with every commit, and needs the others for that.
+      if (plan.mode === "async" && !changesEtcdPorts(deployed, plan) && primary.host === plannedOf(primary)!.host)
         for (const name of scope.nodes.filter((each) => each !== primary.name))
           prepared.startAfter.set(name, primary.name);
       continue;
