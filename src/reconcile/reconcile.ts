@@ -84,7 +84,7 @@ export async function reconcileCluster(
   recordData(plan.stack, plan.database);
   const report = await verify(fullPlan, secrets, connections);
   if (!report.ok || (isUnchanged && !report.findings.some(({ code }) => code === "not begun"))) return report;
-  const archiving = diagnose(fullPlan, await checkArchiving(await withoutDrainedHosts(fullPlan)));
+  const archiving = diagnose(fullPlan, await checkArchiving(await withoutDrainedHosts(fullPlan), recreateLost));
   if (archiving.every(({ ok }) => ok)) return { ...report, findings: [...report.findings, ...archiving] };
   const findings = [...report.findings.filter(({ code }) => code !== "not begun"), ...archiving];
   return {

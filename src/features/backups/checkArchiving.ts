@@ -1,5 +1,5 @@
 import { containerOf } from "../../docker/clusterContainers.ts";
-import type { ClusterPlan, ScopePlan } from "../../model/clusterPlan.ts";
+import { type ClusterPlan, isClientScope, type ScopePlan } from "../../model/clusterPlan.ts";
 import type { Finding } from "../../model/finding.ts";
 import { fail, pass } from "../../model/finding.ts";
 import { limits } from "../../observe/alerts.ts";
@@ -16,18 +16,23 @@ const timeoutMs = 90_000;
 
 /**
  * Shows that backups can start: each backup container reaches the servers, and a new WAL file arrives in its repository.
- * Does not wait for a backup, which may take hours.
+ * Does not wait for a backup, which may take hours. `recreateLost`: as after a restore, a subscriber may have started empty.
  */
-export async function checkArchiving(plan: ClusterPlan): Promise<Finding[]> {
+export async function checkArchiving(plan: ClusterPlan, recreateLost: boolean): Promise<Finding[]> {
   if (!plan.backups) return [];
   const services = [await findActiveService(plan), secondService(plan) ?? []].flat();
   const checks = services
     .filter((service) => hasService(plan, service))
-    .flatMap((service) => plan.scopes.map((scope) => checkScope(plan, scope, service)));
+    .flatMap((service) => plan.scopes.map((scope) => checkScope(plan, scope, service, recreateLost)));
   return Promise.all(checks);
 }
 
-async function checkScope(plan: ClusterPlan, scope: ScopePlan, service: BackupService): Promise<Finding> {
+async function checkScope(
+  plan: ClusterPlan,
+  scope: ScopePlan,
+  service: BackupService,
+  recreateLost: boolean,
+): Promise<Finding> {
   const name = backupContainerFor(plan, scope.name, service);
   const label = plan.scopes.length > 1 ? scope.name : undefined;
   const repository = service.kind === "second" ? "the second repository" : "the repository";
@@ -45,6 +50,10 @@ async function checkScope(plan: ClusterPlan, scope: ScopePlan, service: BackupSe
     ]);
     if (exitCode === 0) return passed;
     reason = stderr.trim() || "pgBackRest did not finish its check within 120 s";
+    if (recreateLost && !isClientScope(plan, scope.name) && reason.includes("backups of another database")) {
+      await containerOf(plan, name).run(["backup", "renew", scope.stanza]); // deletes no backup
+      return undefined;
+    }
     const { code, fault, failures, newestWal } = (await readBackups(plan, service)).find(
       (each) => each.scope === scope.name,
     )!;
