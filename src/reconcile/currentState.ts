@@ -65,6 +65,7 @@ export async function describePrimaries(plan: ClusterPlan, connections: Connecti
   const lines = plan.scopes.map(async (scope) => {
     const patroni = new Patroni(plan, scope);
     const primary = await patroni.leader();
+    if (primary && !scope.nodes.includes(primary.name)) return [`${primary.name} is the primary, but is being removed`];
     const response =
       primary && (await connections.useIfUp(patroni.container(primary.name), (client) => client.query(sizeQuery)));
     if (!response) return [`${scope.name} has no primary`];
