@@ -7,8 +7,9 @@ import { onSameSite } from "../model/sites.ts";
 import { findReplacements } from "../plan/containerShapes.ts";
 import type { DeployedContainer } from "./deployedContainers.ts";
 import { readDeployedContainers, stopDeployed } from "./deployedContainers.ts";
+import { awaitPromotion } from "./orderedStop.ts";
 import { prepareNodeStop } from "./prepareNodeStop.ts";
-import { awaitPromotion, prepareNodes } from "./prepareNodes.ts";
+import { prepareNodes } from "./prepareNodes.ts";
 
 interface RolloutOptions {
   readonly applied: ClusterPlan | undefined;
@@ -33,7 +34,14 @@ export async function beginRollout(declared: Declared, { applied, say, isPartial
   const [deployed, reachable] = await Promise.all([readDeployedContainers(plan), withoutUnreachableNodes(plan)]);
   if (applied) deployed.push(...(await findNodesOnRemovedHosts(plan, applied, deployed)));
   const replaced = Object.keys(findReplacements(deployed, declared));
-  const { earlyNodes, startAfter } = await prepareNodes({ plan: reachable, deployed, replaced, isPartial, say });
+  const { earlyNodes, startAfter } = await prepareNodes({
+    declared,
+    plan: reachable,
+    deployed,
+    replaced,
+    isPartial,
+    say,
+  });
   const signals = new Map(allContainers(plan).map(({ name }) => [name, Promise.withResolvers<void>()]));
   const awaitDeployed = (names: readonly string[]) => Promise.all(names.map((name) => signals.get(name)!.promise));
 
@@ -75,7 +83,7 @@ export async function beginRollout(declared: Declared, { applied, say, isPartial
       const formerPrimary = startAfter.get(name);
       if (formerPrimary) {
         await awaitDeployed([formerPrimary]);
-        await awaitPromotion(containerOf(plan, formerPrimary));
+        await awaitPromotion(containerOf(plan, formerPrimary), say);
       }
       if (replaced.includes(name)) await prepareStopOf(deployed.find((old) => old.name === name)!);
       for (const holder of isPartial ? [] : portHoldersOf(planned)) {

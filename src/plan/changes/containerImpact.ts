@@ -11,7 +11,7 @@ import { findReplacements, needsFullStop } from "../containerShapes.ts";
 type ChangedArgs = Readonly<Record<string, readonly string[]>>;
 
 /** The cost of replacing a container, by the program that it runs. That is also known for one that is no longer declared. */
-function costOf({ name, command: [program] }: Pick<ContainerShape, "name" | "command">): Cost {
+export function costOf({ name, command: [program] }: Pick<ContainerShape, "name" | "command">): Cost {
   if (program === "node") return "replace";
   if (program === "pool") return "pool";
   return name.startsWith("proxy") ? "proxy" : "service";

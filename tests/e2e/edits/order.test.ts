@@ -2,6 +2,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { freePorts, startCluster, type TestCluster } from "../../support/cluster.ts";
 import type { Mapping } from "../../support/edits/paths.ts";
 import { EditedCluster } from "./chains/editedCluster.ts";
+import { listRunning } from "./chains/processes.ts";
 
 // Edits in which the order of the steps matters. `edit` judges each one as in a random chain.
 
@@ -34,6 +35,16 @@ test("a rolling update waits for each node although `nodes` is reordered, and th
   expect(edited.output).toMatch(
     /some clients lose access.*pool: stopping its container now, because proxy needs its port/s,
   );
+});
+
+test("a parameter that PostgreSQL rejects is found before the cluster is stopped for a new subnet", async () => {
+  const before = await listRunning(cluster.plan);
+  const nodes = [{ name: "b", parameters: { timezone: "Nowhere" } }, { name: "c" }];
+  cluster.replaceConfig({ ...edited.file, nodes, subnet: `10.215.${cluster.spec.port % 256}.0/24` });
+  const { stdout } = await cluster.tryBy("pulumi", ["up", "--yes", "--skip-preview"]);
+  cluster.replaceConfig(edited.file);
+  expect(stdout).toContain("PostgreSQL refuses these parameters");
+  expect(await listRunning(cluster.plan)).toEqual(before);
 });
 
 test("a new subnet loses no commit, and the proxy takes the port of a removed pooler", async () => {
