@@ -1,8 +1,8 @@
 import type Docker from "dockerode";
-import { allHosts, findHost, type Hosts, isMultiHost } from "../model/addresses.ts";
+import { allHosts, findHost, type Hosts, isMultiHost, splitHostKey } from "../model/addresses.ts";
 import { type ClusterPlan, containerNameOf, hostOf, psqlOnPrimary } from "../model/clusterPlan.ts";
 import { labels } from "../model/labels.ts";
-import { logsCommand } from "../util/commandLine.ts";
+import { logsCommand, shellQuote } from "../util/commandLine.ts";
 import { Container } from "./container.ts";
 import { engineAddressOf, engineAt } from "./engine.ts";
 
@@ -65,6 +65,15 @@ export async function findPingError(engine: Docker): Promise<string | undefined>
     (error: Error) => error.message,
   );
   return Promise.race([ping, timeout]);
+}
+
+/** How to find out why the Engine at the address `docker` does not answer. */
+export function adviseOnPingError(docker: string, error: string): string {
+  const { url, hostKey } = splitHostKey(docker);
+  const keyAdvice = hostKey ? "Correct its `hostKey`. " : "Log in once, to accept the host key. ";
+  return docker.startsWith("ssh://")
+    ? `${/host key/i.test(error) ? keyAdvice : ""}This must work without a prompt: ssh ${shellQuote(url.split("/", 3).join("/"))} docker version`
+    : `This must work: docker --host ${shellQuote(docker)} version`;
 }
 
 /** Whether an Engine has node containers of the stack, running or not. `host`: as in DOCKER_HOST; by default the current one. */

@@ -4,9 +4,10 @@ import { hostname } from "node:os";
 import { extname, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import type Docker from "dockerode";
-import { findReachableEngines } from "../docker/clusterContainers.ts";
+import { adviseOnPingError, findUnreachableHosts } from "../docker/clusterContainers.ts";
 import { describeError } from "../docker/describeError.ts";
-import { engineAddressOf } from "../docker/engine.ts";
+import { engineAddressOf, engineAt } from "../docker/engine.ts";
+import { allHosts } from "../model/addresses.ts";
 import type { ClusterSpec } from "../model/clusterSpec.ts";
 import { until } from "../util/until.ts";
 import { UserError } from "../util/userError.ts";
@@ -57,9 +58,21 @@ export class ClusterLock implements AsyncDisposable {
     this.options = options;
   }
 
-  /** Takes no lease yet. */
+  /** Takes no lease yet. Throws a UserError if no host could record one. */
   static async of({ stack, hosts }: Pick<ClusterSpec, "stack" | "hosts">, options: LockOptions): Promise<ClusterLock> {
-    return new ClusterLock(stack, await findReachableEngines({ hosts }), options);
+    const unreachable = await findUnreachableHosts({ hosts });
+    const reachable = allHosts({ hosts }).filter(({ name }) => !unreachable.has(name));
+    if (reachable.length > 0)
+      return new ClusterLock(
+        stack,
+        reachable.map(({ docker }) => engineAt(docker)),
+        options,
+      );
+    const causes = hosts.map(({ name, docker }) => {
+      const error = unreachable.get(name)!;
+      return `Cannot reach the Docker Engine of host ${name}: ${error}\n  ${adviseOnPingError(docker!, error)}`;
+    });
+    throw new UserError(`${causes.join("\n")}\nNo host of ${stack} answers. Nothing was changed.`);
   }
 
   /** Throws a UserError that names the holder, if there is one. */
@@ -86,7 +99,7 @@ export class ClusterLock implements AsyncDisposable {
     for (const { refusal } of views)
       if (refusal) this.options.say(`Warning: a host cannot record the lock of ${this.stack}: ${refusal}`);
     this.abandoned = views.flatMap(({ abandoned }) => abandoned);
-    if (views.length > 0) this.startRenewing(startedAt);
+    this.startRenewing(startedAt);
     return views.flatMap(({ others }) => others).find(({ isCopying }) => !isCopying || this.options.excludesCopies);
   }
 

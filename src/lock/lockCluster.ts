@@ -35,22 +35,15 @@ export async function lockCluster(
   };
 }
 
-/** Runs work whose duration grows with the data. Other commands may change the cluster meanwhile. */
-export async function whileCopying<T>(stack: string, work: () => Promise<T>): Promise<T> {
-  await heldLock(stack)?.beginCopy();
-  const result = await work();
-  await heldLock(stack)?.endCopy();
-  return result;
-}
-
 /** For `failover`: keeps later commands out, but waits neither for the holder nor for the hosts. */
 export function lockWithoutWaiting(cluster: Cluster, command: string): AsyncDisposable {
+  const warn = (error: unknown) => void say(`Warning: ${describeError(error)}`);
   const locking = ClusterLock.of(cluster, { command, say, onLapse: () => {} }).then(async (lock) => {
-    const other = await lock.announce().catch((error) => void say(`Warning: ${describeError(error)}`));
+    const other = await lock.announce().catch(warn);
     if (other) say(`Warning: ${describeHolder(other)}, is changing ${cluster.stack} too.`);
     return lock;
-  });
-  return { [Symbol.asyncDispose]: async () => (await locking)[Symbol.asyncDispose]() };
+  }, warn);
+  return { [Symbol.asyncDispose]: async () => (await locking)?.[Symbol.asyncDispose]() };
 }
 
 function exitWithChildren(message: string): never {

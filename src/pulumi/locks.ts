@@ -30,6 +30,8 @@ export interface PulumiProcess {
   readonly pids: readonly number[];
   /** When the process started, in milliseconds since 1970. */
   readonly start: number;
+  /** Stopped by a signal, as by Ctrl-Z. */
+  readonly isSuspended?: boolean;
 }
 
 /** Releases the locks of runs that were killed. Throws a UserError while another run may be changing the stack. */
@@ -38,7 +40,9 @@ export async function releaseStaleLocks(prepared: Prepared, stack: string): Prom
   const locks = folder ? readStackLocks(prepared.backend, stack) : await readBucketLocks(prepared, stack);
   const clusterLock = heldLock(stack);
   const running = locks.length === 0 ? [] : listPulumiProcesses();
-  const held = locks.find((lock) => !isStale(lock, running) && !isLeftBy(clusterLock?.abandonedBy ?? [], lock));
+  const held = locks.find(
+    (lock) => !isStale(lock, running) && !isLeftBy(clusterLock?.abandonedBy ?? [], lock, running),
+  );
   if (held !== undefined) throw new UserError(describeHeldLock(stack, held, running));
   if (folder !== undefined) removeEmptySidecars(folder);
   if (locks.length > 0) {
@@ -50,7 +54,12 @@ export async function releaseStaleLocks(prepared: Prepared, stack: string): Prom
 }
 
 /** Whether a lock is from the machine and the time of a command that has lost the cluster lock. That command's Pulumi has ended, or ends as it wakes up. */
-export const isLeftBy = (holders: readonly Pick<Holder, "hostname" | "renewedAt">[], lock: StackLock): boolean =>
+export const isLeftBy = (
+  holders: readonly Pick<Holder, "hostname" | "renewedAt">[],
+  lock: StackLock,
+  running: readonly PulumiProcess[] = [],
+): boolean =>
+  !running.some((each) => holdsLock(each, lock) && !each.isSuspended) &&
   holders.some(
     ({ hostname, renewedAt }) => hostname === lock.hostname && lock.takenAt <= Date.parse(renewedAt) + leaseMs,
   );
@@ -62,6 +71,8 @@ export const isLeftBy = (holders: readonly Pick<Holder, "hostname" | "renewedAt"
 async function readBucketLocks(prepared: Prepared, stack: string): Promise<StackLock[]> {
   if (/^https?:/.test(prepared.backend.url)) return [];
   const output = await capturePulumi(prepared, ["stack", "rename", stack, "--stack", stack]).catch(userMessage);
+  if (!/already exists|no stack named|created by/.test(output))
+    throw new UserError(`Cannot read the locks of stack ${stack} in Pulumi's backend: ${output}`);
   return [...output.matchAll(/created by (.*)@(\S+) \(pid (\d+)\) at (\S+)/g)].map(
     ([, username, hostname, pid, time]) => ({
       username: username!,
@@ -140,7 +151,7 @@ function readPulumiProcess(id: string, bootSeconds: number): PulumiProcess[] {
   const ticksPerSecond = 100; // USER_HZ, the same on every architecture that Docker supports
   const startTicks = Number(stat.slice(stat.lastIndexOf(")") + 2).split(" ")[19]);
   const pids = /^NSpid:\t(.*)$/m.exec(status)![1]!.split("\t").map(Number);
-  return [{ pids, start: (bootSeconds + startTicks / ticksPerSecond) * 1000 }];
+  return [{ pids, start: (bootSeconds + startTicks / ticksPerSecond) * 1000, isSuspended: /^State:\tT/m.test(status) }];
 }
 
 /**

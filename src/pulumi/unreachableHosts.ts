@@ -1,9 +1,8 @@
-import { findPingError } from "../docker/clusterContainers.ts";
+import { adviseOnPingError, findPingError } from "../docker/clusterContainers.ts";
 import { engineAt } from "../docker/engine.ts";
 import { addressOfProvider } from "../docker/ssh.ts";
-import { nameOnHost, splitHostKey } from "../model/addresses.ts";
+import { nameOnHost } from "../model/addresses.ts";
 import type { ClusterPlan } from "../model/clusterPlan.ts";
-import { shellQuote } from "../util/commandLine.ts";
 import { createProgress } from "../util/progress.ts";
 import type { Prepared } from "./prepared.ts";
 import { capturePulumi } from "./runPulumi.ts";
@@ -46,12 +45,7 @@ export async function describeUnreachableNewHosts(
     if (!docker || (hasResources && (!recorded?.host || addressOfProvider(recorded) === docker))) return [];
     const error = await findPingError(engineAt(docker));
     if (error === undefined) return [];
-    const { url, hostKey } = splitHostKey(docker);
-    const keyAdvice = hostKey ? "Correct its `hostKey`. " : "Log in once, to accept the host key. ";
-    const check = docker.startsWith("ssh://")
-      ? `${/host key/i.test(error) ? keyAdvice : ""}This must work without a prompt: ssh ${shellQuote(url.split("/", 3).join("/"))} docker version`
-      : `This must work: docker --host ${shellQuote(docker)} version`;
-    return `Cannot reach the Docker Engine of the new host ${name}: ${error}\n  ${check}`;
+    return `Cannot reach the Docker Engine of the new host ${name}: ${error}\n  ${adviseOnPingError(docker, error)}`;
   });
   const problems = (await Promise.all(perHost)).flat();
   return problems.length > 0 ? problems.join("\n") : undefined;

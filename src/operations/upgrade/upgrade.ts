@@ -4,7 +4,7 @@ import { describeError } from "../../docker/describeError.ts";
 import { refuseHostsWithOldFiles, refuseUnknownRoutes } from "../../features/clientHosts/lockout.ts";
 import { refuseDrainedHosts } from "../../features/drain/preflight.ts";
 import { upgradeCommand } from "../../features/upgrade/sides.ts";
-import { heldLock, lockCluster, whileCopying } from "../../lock/lockCluster.ts";
+import { heldLock, lockCluster } from "../../lock/lockCluster.ts";
 import { repositoryContainers } from "../../model/clusterPlan.ts";
 import { versionOf } from "../../model/postgres/versions.ts";
 import {
@@ -102,7 +102,9 @@ async function addNodes({ stack, rehearsal }: UpgradeOptions, version: number): 
   );
   const takenNames = volumes.flat().map(({ name }) => name.slice(`${stack}-`.length, -"-data".length));
   const extended = readStack(stack, withUpgradeNodes(stack, declared.text, version, takenNames));
-  const result = await whileCopying(stack, () => forecast(declared, version, createProgress(), rehearsal !== false));
+  await heldLock(stack)?.beginCopy();
+  const result = await forecast(declared, version, createProgress(), rehearsal !== false);
+  await heldLock(stack)?.endCopy();
   if (readStack(stack).text !== declared.text)
     throw new UserError(
       "The stack file was edited during the rehearsal. The upgrade was not started: run this command again.",

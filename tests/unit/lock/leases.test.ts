@@ -30,6 +30,9 @@ test.for<[string, Partial<Holder>, number, boolean]>([
 test("Pulumi's lock is released only for the machine and the time of an abandoned lease", () => {
   const lock = { pid: 7, username: "ann", hostname: "laptop", takenAt: Date.parse(time) };
   expect(isLeftBy([remote], lock)).toBe(true);
+  const pulumi = { pids: [lock.pid], start: lock.takenAt };
+  expect(isLeftBy([remote], lock, [pulumi])).toBe(false);
+  expect(isLeftBy([remote], lock, [{ ...pulumi, isSuspended: true }])).toBe(true);
   expect(isLeftBy([remote], { ...lock, hostname: "ci" })).toBe(false);
   expect(isLeftBy([remote], { ...lock, takenAt: lock.takenAt + 60_000 })).toBe(false);
 });
