@@ -1,9 +1,10 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Client } from "pg";
 import { editGuard, type Guards, pass, refuse, repairFirst } from "../../cluster/guard.ts";
-import { withoutUnreachableNodes } from "../../docker/clusterContainers.ts";
+import { containerOf, findUnreachableHosts, withoutUnreachableNodes } from "../../docker/clusterContainers.ts";
+import { ignoreNotFound } from "../../docker/container.ts";
 import type { ClusterPlan, ScopePlan } from "../../model/clusterPlan.ts";
-import { clientScope } from "../../model/clusterPlan.ts";
+import { clientScope, containerPlanOf, repositoryContainers } from "../../model/clusterPlan.ts";
 import { Patroni } from "../../postgres/patroni.ts";
 import { requirePrimary } from "../../postgres/readings.ts";
 import type { PublicationSpec } from "./keys.ts";
@@ -45,8 +46,35 @@ const publishedTo = ({ logical }: ClusterPlan, node: string): PublicationSpec[] 
     .filter(({ subscribers }) => subscribers.includes(node))
     .map((each) => ({ ...each, subscribers: [] }));
 
+/** A subscriber that starts with an empty volume is a new database, whose WAL does not fit the backups of a removed one of its name. */
+const reusedName = editGuard("whether a new subscriber has the name of earlier backups", async ({ applied, plan }) => {
+  if (!plan.logical || !plan.backups) return pass();
+  const reachable = await withoutUnreachableNodes(plan);
+  const isNew = ({ name, replicatesFrom }: ScopePlan) =>
+    !replicatesFrom && applied.plan.scopes.every((each) => each.name !== name);
+  for (const { name, stanza, nodes } of reachable.scopes.filter(isNew)) {
+    const { volume } = containerPlanOf(plan, nodes[0]!).volumeMount!;
+    if (await containerOf(plan, nodes[0]!).engine.getVolume(volume).inspect().catch(ignoreNotFound)) continue;
+    const commands = [];
+    const unreachable = await findUnreachableHosts(applied.plan);
+    for (const each of repositoryContainers(applied.plan)) {
+      const container = containerOf(applied.plan, each);
+      // This `up` may be the repair of a repository, and its verification finds the same conflict.
+      if (unreachable.has(containerPlanOf(applied.plan, each).host) || !(await container.inspect())?.State.Running)
+        continue;
+      const { stdout } = await container.exec(["pgbackrest", "repo-ls", `archive/${stanza}`]);
+      if (stdout.includes("archive.info")) commands.push(`${container.dockerCommand("exec")} backup forget ${stanza}`);
+    }
+    if (commands.length > 0)
+      return refuse(`The new subscriber ${name} would start empty, but the repository has the backups of an earlier ${name}. Choose another name, or the host that has its volume ${volume}. If those backups are not needed, delete them and run \`up\` again:
+  ${commands.join(" && ")}`);
+  }
+  return pass();
+});
+
 export const logicalGuards: Guards = {
   edit: [
+    reusedName,
     editGuard("whether a subscriber has local rows in a newly published table", async (context) => {
       const { applied, unfinished = [], plan, connections } = context;
       if (!plan.logical || !applied.plan.logical) return pass();

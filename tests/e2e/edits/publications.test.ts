@@ -14,7 +14,6 @@ test("a publication is renamed and split while clients write, and a new subscrib
     publisher: "n1",
     schema: ["schema/tables.sql"],
     publications: [{ name: "p1", tables }],
-    backups: { enabled: false },
   };
   await using cluster = await TestCluster.create(file);
   writeSchemaFiles(cluster);
@@ -40,9 +39,9 @@ test("a publication is renamed and split while clients write, and a new subscrib
   // A table that is no longer published keeps its rows, which `up` never deletes.
   const { publications } = edited.file;
   await apply({ nodes, publications: [{ name: "p2", tables: ["public.other"] }] });
-  await apply({ publications });
-  expect(edited.outcomes).toEqual(["refused"]);
-  await cluster.paste(/npm run psql .*delete_from.*/.exec(edited.output)![0]);
-  await apply({ publications });
-  expect(edited.outcomes).toEqual(["applied"]);
+  // Nor does it delete the backups of a removed subscriber, for a new one of that name.
+  await cluster.removeVolume("n3-data");
+  await apply({ publications, nodes: [...nodes, { name: "n3", port: await freePorts() }] });
+  expect(edited.output).toMatch(/the backups of an earlier n3.*public.written must be copied/s);
+  expect(edited.outcomes.at(-1)).toBe("applied");
 });

@@ -70,7 +70,7 @@ test.for(seeds)(
         `${title} by ${runs[0]!.by}: ${edited.outcomes.join(", ")} (${Math.round((Date.now() - start) / 1000)} s)`,
       );
       if (edited.outcomes.includes("refused"))
-        console.log(/(`up` refuses this:|error: ).*(\n.*){5}/.exec(edited.output)?.[0]);
+        console.log(/(`up` refuses this edit|Diagnostics:).*(\n.*){6}/.exec(edited.output)?.[0]);
       if (faults.length > 0) printDetails(faults);
       expect.soft(faults, title).toEqual([]);
       if (edited.file !== before) history.push(edited.file);

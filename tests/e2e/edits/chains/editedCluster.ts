@@ -58,6 +58,7 @@ export class EditedCluster {
     const { acknowledged, closed } = await whileWriting(cluster.before, await this.clientOptions(runs), async () => {
       for (const run of runs) {
         this.outcomes.push(await this.run(run));
+        if (this.outcomes.at(-1) === "refused" && (await this.followRemedies(run))) return;
         if (this.outcomes[0] !== "interrupted" || this.outcomes.includes("applied")) return;
       }
       throw new Error("no file could be applied after the interruption");
@@ -72,6 +73,21 @@ export class EditedCluster {
     this.acknowledged.push(...acknowledged);
     await this.checkRows();
     return this.faults;
+  }
+
+  /** Deletes the leftovers that a refusal protects, with the command that it prints. Returns whether the file was then applied. */
+  private async followRemedies(run: Run): Promise<boolean> {
+    const followed = new Set<string>();
+    while (this.outcomes.at(-1) === "refused") {
+      const lastPreview = this.output.slice(this.output.lastIndexOf(`$ ${run.by} preview`));
+      const remedy = /delete them and run `up` again:\n +((?:npm|docker) .*)/.exec(lastPreview)?.[1];
+      if (!remedy) return false;
+      if (followed.has(remedy)) throw new Error(`the remedy has not helped: ${remedy}`);
+      followed.add(remedy);
+      await this.cluster.paste(remedy);
+      this.outcomes.push(await this.run({ file: run.file, by: run.by }));
+    }
+    return true;
   }
 
   private async clientOptions(runs: readonly Run[]): Promise<ClientOptions> {
@@ -89,7 +105,7 @@ export class EditedCluster {
 
   private async run(run: Run): Promise<Outcome> {
     const { cluster } = this;
-    const isSettled = this.outcomes.length === 0;
+    const isSettled = !this.outcomes.includes("interrupted");
     cluster.replaceConfig(run.file);
     const preview = await this.command(run, "preview");
     if (preview.exitCode !== 0) return this.expectRefusal(run, preview, isSettled);

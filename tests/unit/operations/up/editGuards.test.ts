@@ -42,6 +42,15 @@ const published = {
   applied: { mode: "logical", publisher: "pg-a", nodes: [{ name: "pg-a" }, { name: "pg-b", port: 6000 }] },
   edit: { publications: [{ name: "p", tables: ["public.t"] }] },
 };
+const newSubscriber = {
+  applied: published.applied,
+  edit: { nodes: [...published.applied.nodes, { name: "pg-c", port: 6001 }] },
+};
+const withArchive = (stdout: string) => ({
+  ...newSubscriber,
+  answers: running("backup", "image"),
+  arrange: () => vi.spyOn(Container.prototype, "exec").mockResolvedValue({ exitCode: 0, stdout, stderr: "" }),
+});
 const renamed = { edit: { database: "store" } };
 const secondNode = { nodes: [{ name: "pg-a" }, { name: "pg-b" }] };
 const newPasswords = { edit: { rotation: { passwords: 2 } } };
@@ -157,6 +166,11 @@ testGuards(
       ["it is as declared", { ...newSlot, arrange: withPrimary, query: slotWith("pgoutput") }, passes],
       ["it differs", { ...newSlot, arrange: withPrimary, query: slotWith("wal2json") }, /^refuse.*remove: true/],
       ["no primary", { ...newSlot, ...noPrimary }, unknown],
+    ],
+    "whether a new subscriber has the name of earlier backups": [
+      ["the name is unused", withArchive(""), passes],
+      ["the repository has it", withArchive("archive.info\n"), /^refuse.*backup forget \w+-pg-c/s],
+      ["a failing Engine", { ...newSubscriber, missing: "engine" }, unknown],
     ],
     "whether a subscriber has local rows in a newly published table": [
       ["it has none", { ...published, arrange: withPrimary }, passes],
