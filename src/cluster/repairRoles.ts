@@ -1,7 +1,7 @@
 import pg, { type Client } from "pg";
+import { matchesVerifier, scramVerifier } from "../postgres/scram.ts";
 import { limitedGroup } from "./config/patroni.ts";
 import type { Repair } from "./runtimeFeature.ts";
-import { matchesVerifier, scramVerifier } from "./scram.ts";
 
 /** The `pg_roles` column for each role attribute, by its SQL keyword. */
 const attributes = {
@@ -27,6 +27,8 @@ export interface WantedRole {
   readonly connectionLimit?: number;
   /** The groups whose privileges the role inherits. */
   readonly groups?: readonly string[];
+  /** Groups that the role must not be in. */
+  readonly excludedGroups?: readonly string[];
   /** Only for an entry of `roles`: groups that give no privileges. They are for pg_hba.conf, and record what was declared. */
   readonly markerGroups?: readonly string[];
   /** In the client's database: the functions that the role may execute, and the schemas that it may use. */
@@ -131,7 +133,7 @@ function wrongAttributes(wanted: WantedRole, existing: ExistingRole | undefined)
 }
 
 function membershipRepairs(
-  { name, groups = [], markerGroups }: WantedRole,
+  { name, groups = [], excludedGroups = [], markerGroups }: WantedRole,
   existing: ExistingRole | undefined,
 ): string[] {
   const role = pg.escapeIdentifier(name);
@@ -139,7 +141,7 @@ function membershipRepairs(
   const declared = declaredGroupsOf(existing);
   const obsolete = declared.includes(limitedGroup)
     ? declared.filter((group) => !groups.includes(group) && !markerGroups?.includes(group))
-    : [];
+    : excludedGroups.filter((excluded) => memberships.some(({ group }) => group === excluded));
   const statement = (verb: string, names: readonly string[], rest: string) =>
     names.length > 0 ? [`${verb} ${names.map(pg.escapeIdentifier).join(", ")} ${rest}`] : [];
   const uninherited = groups.filter(

@@ -15,8 +15,8 @@ export class ServerUnavailable extends Error {
 
 /**
  * Session settings that override any default of the cluster, the database or the role. For example, a standby refuses
- * queries under `serializable`, and a superuser must never run a user's function, operator or event trigger. Since
- * `search_path` is empty, queries must schema-qualify user objects.
+ * queries under `serializable`, and a superuser must never run a user's function, operator or event trigger. Queries must
+ * schema-qualify user objects.
  */
 const sessionSettings = {
   client_connection_check_interval: 100,
@@ -31,7 +31,9 @@ const sessionSettings = {
   // The cluster's own queries stay out of the slow statement log and the statement statistics.
   log_min_duration_statement: -1,
   "pg_stat_statements.track": "none",
-  search_path: "",
+  role: "none",
+  // Otherwise temporary types would come first.
+  search_path: "pg_catalog,pg_temp",
   standard_conforming_strings: "on",
   statement_timeout: 0,
   transaction_timeout: 0,

@@ -5,6 +5,7 @@ import pg from "pg";
 import type { Container, Streams } from "../docker/container.ts";
 import { JobContainer, type JobOptions } from "../docker/job.ts";
 import { Shell } from "../docker/shell.ts";
+import type { DelegateLogin } from "../postgres/delegates.ts";
 import { readLines } from "../util/readLines.ts";
 import { UserError } from "../util/userError.ts";
 import { type Conninfo, fileParameters, renderPassword, renderService } from "./conninfo.ts";
@@ -17,9 +18,9 @@ const runDir = "/run/postgresql"; // a tmpfs
 /** Scratch directory that the containers of `withProgramsOf` share. */
 export const sharedDir = "/var/lib/postgresql";
 
-/** Overrides the defaults of databases and roles. The empty search_path keeps a user's function from being called by mistake. */
+/** Overrides the defaults of databases and roles. This search_path keeps a user's function from being called by mistake. */
 const sessionOptions =
-  "-c search_path= -c client_min_messages=error -c default_transaction_read_only=off -c statement_timeout=0 -c lock_timeout=0 -c idle_in_transaction_session_timeout=0 -c row_security=off -c timezone=UTC -c datestyle=ISO -c intervalstyle=postgres -c extra_float_digits=1 -c bytea_output=hex";
+  "-c search_path=pg_catalog,pg_temp -c standard_conforming_strings=on -c client_min_messages=error -c default_transaction_read_only=off -c statement_timeout=0 -c lock_timeout=0 -c idle_in_transaction_session_timeout=0 -c row_security=off -c timezone=UTC -c datestyle=ISO -c intervalstyle=postgres -c extra_float_digits=1 -c bytea_output=hex";
 
 /**
  * PostgreSQL's client programs (psql, pg_dump, pg_restore) of the cluster's version, in a job container. They read addresses and passwords
@@ -89,6 +90,12 @@ export class ClientTools implements AsyncDisposable {
     await this.write(passwordFile, renderPassword(conninfo.password ?? ""));
     await this.write(`${runDir}/${side}.service`, renderService(side, service, passwordFile));
     await this.run(`cat ${runDir}/*.service > ${runDir}/services`);
+  }
+
+  /** Stores a login's password, and returns what to append to a side's service name to log in with it. */
+  async addLogin({ user, password }: DelegateLogin): Promise<string> {
+    await this.write(`${runDir}/${user}.passwords`, renderPassword(password));
+    return ` user=${user} passfile=${runDir}/${user}.passwords`;
   }
 
   async write(path: string, text: string): Promise<void> {

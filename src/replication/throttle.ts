@@ -33,24 +33,35 @@ const stallTimeoutMs = 60 * 60_000;
 
 /**
  * Runs `work`, and suspends the pg_restore processes in `loader` while a standby of `primary` or its WAL archiving falls behind. A
- * statement that the server has received, such as an index build, still runs to its end.
+ * statement that the server has received, such as an index build, still runs to its end. `work` calls its argument before each such
+ * statement that it sends itself.
  */
-export async function withThrottle<T>(primary: Container, loader: Container, work: () => Promise<T>): Promise<T> {
+export async function withThrottle<T>(
+  primary: Container,
+  loader: Container,
+  work: (awaitReceivers: () => Promise<void>) => Promise<T>,
+): Promise<T> {
   const signal = (name: string) => Shell.in(loader).run(`pkill -${name} -x pg_restore`);
   let isRunning = true;
-  const result = work().finally(() => {
+  let state: "loading" | "paused" | "failed" = "loading";
+  const awaitReceivers = async () => {
+    while (isRunning && state === "paused") await delay(pollIntervalMs);
+    if (state === "failed") throw new UserError("The load was stopped.");
+  };
+  const result = work(awaitReceivers).finally(() => {
     isRunning = false;
   });
   const throttling = withConnection(primary, async (client) => {
     const watch = watchBacklog();
-    for (let wasPaused = false; isRunning; await delay(pollIntervalMs)) {
+    for (; isRunning; await delay(pollIntervalMs)) {
       const [backlog] = (await client.query<Backlog>(backlogQuery)).rows;
       // Repeated, because each step of the load starts new processes.
-      if (backlog || wasPaused) await signal(backlog ? "STOP" : "CONT");
-      wasPaused = backlog !== undefined;
+      if (backlog || state === "paused") await signal(backlog ? "STOP" : "CONT");
+      state = backlog ? "paused" : "loading";
       watch(backlog);
     }
   }).catch(async (error) => {
+    state = "failed";
     if (!isRunning) return;
     await signal("KILL");
     throw new UserError(`The load into ${primary.name} was stopped: ${error.message}`);

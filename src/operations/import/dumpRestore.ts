@@ -72,7 +72,7 @@ export async function restoreIntoTarget(
       violationAdvice.find(([pattern]) => pattern.test(error.message))?.[1] ?? adviseRefresh(error.message)[0];
     throw advice ? new UserError(`${error.message}\n${advice}`) : error;
   });
-  await restoreConfigTables(tools, target);
+  await restoreConfigTables(tools);
   await tools.write("/tmp/rights", await grantStatements(tools, target, "/tmp/dump"));
   await tools.run(`${psqlIgnoringErrors} /tmp/rights`);
   await copySettings(tools, target);

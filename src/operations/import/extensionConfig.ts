@@ -1,7 +1,7 @@
 import type { Client } from "pg";
 import { type ExtensionConfigTable, extensionConfigTablesQuery } from "../../replication/catalogQueries.ts";
 import type { ClientTools } from "../../replication/clientTools.ts";
-import { asSuperuser, importerRole, queryTarget, type Target } from "./target.ts";
+import { asSuperuser, importerRole, revokeFromImporterSql, type Target } from "./target.ts";
 
 /** The dump of the extensions' configuration tables (`pg_extension_config_dump`). */
 export const configDumpFile = "/tmp/configured";
@@ -36,10 +36,9 @@ export async function resetConfigTables(client: Client): Promise<void> {
   const { rows } = await client.query<ExtensionConfigTable>(extensionConfigTablesQuery);
   for (const { name, condition } of rows.filter(({ isSequence }) => !isSequence).reverse())
     await client.query(`delete from ${name} ${condition}`);
-  await client.query(`do $$ begin drop owned by ${importerRole}; exception when undefined_object then null; end $$`);
+  await client.query(revokeFromImporterSql);
 }
 
-export async function restoreConfigTables(tools: ClientTools, target: Target): Promise<void> {
+export async function restoreConfigTables(tools: ClientTools): Promise<void> {
   await tools.run(`[ ! -e ${configDumpFile} ] || pg_restore -d service=target --exit-on-error ${configDumpFile}`);
-  await queryTarget(target, `drop owned by ${importerRole}`);
 }

@@ -1,12 +1,12 @@
 import { randomBytes } from "node:crypto";
 import pg, { type Client, type QueryResultRow } from "pg";
-import { scramVerifier } from "../../cluster/scram.ts";
 import { containerOf } from "../../docker/clusterContainers.ts";
 import type { Container } from "../../docker/container.ts";
 import { type ClusterPlan, clientScope } from "../../model/clusterPlan.ts";
 import { internalHostName, paths } from "../../model/paths.ts";
 import type { Connections } from "../../postgres/connections.ts";
 import { Patroni } from "../../postgres/patroni.ts";
+import { scramVerifier } from "../../postgres/scram.ts";
 import type { ClientTools } from "../../replication/clientTools.ts";
 import { commandLine, psqlCommand } from "../../util/commandLine.ts";
 import type { Progress } from "../../util/progress.ts";
@@ -139,7 +139,7 @@ export async function createImporter(tools: ClientTools, target: Target, beginsC
       alter role ${importerRole} set default_transaction_read_only = off;
       ${beginsCopy ? `alter database ${pg.escapeIdentifier(database)} set default_transaction_read_only = on;` : ""}
       comment on role ${importerRole} is ${beginsCopy ? pg.escapeLiteral(database) : "null"};
-      grant ${pg.escapeIdentifier(owner)}, pg_read_all_data, pg_maintain to ${importerRole}`);
+      grant ${pg.escapeIdentifier(owner)} to ${importerRole}`);
   };
   await asSuperuser(target, configureRole, "postgres");
   const address = (await container.inspect())!.NetworkSettings.Networks[plan.network]!.IPAddress;
@@ -169,8 +169,12 @@ export async function dropImporter(target: Target): Promise<void> {
     else await client.query(`comment on role ${importerRole} is null`);
   };
   await openForWrites(target);
+  await queryTarget(target, revokeFromImporterSql);
   await asSuperuser(target, drop, "postgres");
 }
+
+/** Revokes what `grantConfigTables` has granted. */
+export const revokeFromImporterSql = `do $$ begin drop owned by ${importerRole}; exception when undefined_object then null; end $$`;
 
 /** The statement that makes a database writable again. */
 export const reopenSql = (database: string): string =>

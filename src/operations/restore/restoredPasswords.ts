@@ -1,8 +1,8 @@
 import pg from "pg";
-import { verifierOf } from "../../cluster/scram.ts";
 import type { ScopePlan } from "../../model/clusterPlan.ts";
 import { Connections } from "../../postgres/connections.ts";
 import { Patroni } from "../../postgres/patroni.ts";
+import { verifierOf } from "../../postgres/scram.ts";
 import { readAppliedSecrets } from "../../reconcile/appliedCluster.ts";
 import type { RestoreContext } from "./restoreJob.ts";
 

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import type { ExistingRole } from "../../../src/cluster/repairRoles.ts";
 import { loginRole, ordinaryLogin, planRoleRepair } from "../../../src/cluster/repairRoles.ts";
-import { scramVerifier } from "../../../src/cluster/scram.ts";
 import { declaredRole } from "../../../src/features/databases/roles.ts";
 import type { RoleSpec } from "../../../src/model/declaredObjects.ts";
+import { scramVerifier } from "../../../src/postgres/scram.ts";
 
 const right: ExistingRole = {
   rolcanlogin: true,
