@@ -1,8 +1,10 @@
 import { onPrimary, subscribersOf } from "../features/logical/subscriber.ts";
+import { ddlQueueTable } from "../features/logical/tableSync.ts";
 import { lockCluster } from "../lock/lockCluster.ts";
+import { OwnerReader } from "../postgres/asOwner.ts";
 import { Connections } from "../postgres/connections.ts";
 import { loadPlan } from "../reconcile/loadPlan.ts";
-import { advanceSequences, readSequenceValues } from "../replication/subscription.ts";
+import { advanceSequences, sequenceValuesQuery } from "../replication/subscription.ts";
 import { prepare } from "../toolchain/prepare.ts";
 import { writeStdout } from "../util/output.ts";
 import { UserError } from "../util/userError.ts";
@@ -17,7 +19,11 @@ export async function syncSequences({ stack, json }: { stack: string; json?: boo
   }
   await using connections = new Connections();
   const { publisher } = plan.logical;
-  const used = await onPrimary(plan, publisher, connections, readSequenceValues);
+  const used = await onPrimary(plan, publisher, connections, async (client) => {
+    // A role could give a sequence's name to a view just before it is read. The delegate for our own table reads them all.
+    const [row] = await (await OwnerReader.of(client)).read<{ values: string }>(ddlQueueTable, sequenceValuesQuery);
+    return row!.values;
+  });
   const perNode = subscribersOf(plan).map(async (node) => {
     const moved = await onPrimary(plan, node, connections, (client) => advanceSequences(client, used));
     return moved.map((sequence) => ({ node, ...sequence }));

@@ -28,5 +28,6 @@ export const replicaTriggers = {
   why: "these triggers also fire for replicated rows, so their effects would be applied twice",
   query: `select format('%I on %s', tgname, tgrelid::regclass) as name,
       format('alter table only %s %s trigger %I', tgrelid::regclass, case tgenabled when 'A' then 'enable' else 'disable' end, tgname) as remedy
-    from pg_trigger where tgenabled in ('A', 'R') and not tgisinternal and tgrelid::regclass::text !~ '^postgres_cluster(_upgrade)?\\.'`,
+    from pg_trigger where tgenabled in ('A', 'R') and not tgisinternal and tgname <> 'postgres_cluster_guard'
+     and tgrelid::regclass::text !~ '^postgres_cluster(_upgrade)?\\.'`,
 };

@@ -1,4 +1,5 @@
 import pg from "pg";
+import { temporaryAsOwnerSql } from "../postgres/asOwner.ts";
 import { inParallel } from "../util/inParallel.ts";
 import { startMeter } from "../util/meter.ts";
 import { UserError, userMessage } from "../util/userError.ts";
@@ -48,6 +49,9 @@ export interface ChecksumItem {
   readonly merge?: (one: string, other: string) => string;
   /** The search_path for `query`: the planner reads the functions of a table's indexes, which may use unqualified names. */
   readonly path: string;
+  /** Whether the login is a superuser's, which reads the table `name` with the rights of its owner. */
+  readonly asOwner?: boolean;
+  readonly isRange?: boolean;
 }
 
 /** The most bytes and queries per psql process. Starting psql takes longer than reading a small table. */
@@ -123,8 +127,7 @@ export function inRanges(item: ChecksumItem): ChecksumItem[] {
     `ctid operator(pg_catalog.${operator}) '(${Math.floor((index * pages) / count)},0)'`;
   return Array.from({ length: count }, (_, index) => {
     const where = `where ${bound(">=", index)}${index + 1 < count ? ` and ${bound("<", index + 1)}` : ""}`;
-    // The planner would prefer a parallel scan of the whole table.
-    return { ...item, size: size / count, query: () => `set local enable_seqscan = off; ${item.query(where)}` };
+    return { ...item, size: size / count, isRange: true, query: () => item.query(where) };
   });
 }
 
@@ -168,16 +171,26 @@ export function inBatches(items: readonly ChecksumItem[]): ChecksumItem[][] {
   return batches;
 }
 
+function checksumScript({ name, path, query, asOwner, isRange }: ChecksumItem): string {
+  // The planner would prefer a scan of the whole table.
+  const settings = isRange ? "set local enable_seqscan = off;" : "";
+  if (!asOwner) return `${setSearchPath(path)}${settings} ${query("")}`;
+  const [table, sql, searchPath] = [name, `select * from (${query("")}) sums(rows, hash)`, path].map(pg.escapeLiteral);
+  return `${settings} select sums->>'rows', sums->>'hash' from pg_temp.read_as_owner(${table}, ${sql}, null, ${searchPath}) sums`;
+}
+
 async function hashBatch(
   tools: ClientTools,
   side: Side,
   snapshot: string,
   items: readonly ChecksumItem[],
 ): Promise<Checksum[]> {
-  const queries = items.map(({ path, query }, index) => `${setSearchPath(path)}\\warn at ${index}\n${query("")};`);
-  const script = `begin isolation level repeatable read read only;
+  const asOwner = items.some((item) => item.asOwner);
+  // The transaction is never committed.
+  const script = `begin isolation level repeatable read${asOwner ? "" : " read only"};
 set transaction snapshot ${pg.escapeLiteral(snapshot)};
-${queries.join("\n")}`;
+${asOwner ? temporaryAsOwnerSql() : ""}
+${items.map((item, index) => `\\warn at ${index}\n${checksumScript(item)};`).join("\n")}`;
   const output = await tools.text(side, script).catch((error) => {
     const reached = [...userMessage(error).matchAll(/^at (\d+)$/gm)].at(-1);
     const reason = error.message.replaceAll(/^at \d+\n/gm, "");

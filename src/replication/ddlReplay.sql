@@ -42,6 +42,8 @@ begin
                     from pg_index where indexrelid = any(changed) limit 1);
   elsif tag = 'ALTER TABLE' then
     statement := regexp_replace(statement, '\s(concurrently|finalize)\s*$', '', 'i');
+  elsif tag = 'REFRESH MATERIALIZED VIEW' then
+    statement := regexp_replace(statement, '\mview\s+concurrently\M', 'view', 'i');
   end if;
   if statement is null then
     raise exception 'the statement can''t be separated from the others in its query string';
@@ -51,7 +53,7 @@ end $$;
 
 -- Columns added by this transaction whose value for existing rows was computed, and so would differ from node to node.
 create or replace function postgres_cluster.computed_values(target oid) returns table (relation text, name name, value text)
-  language sql security definer set search_path = pg_catalog, pg_temp set timezone = 'UTC' set datestyle = 'ISO' set intervalstyle = 'postgres' as $$
+  language sql set search_path = pg_catalog, pg_temp set timezone = 'UTC' set datestyle = 'ISO' set intervalstyle = 'postgres' as $$
   select attrelid::regclass::text, attname, attmissingval::text
     from pg_attribute a join pg_type t on t.oid = atttypid left join pg_attrdef on adrelid = attrelid and adnum = attnum
    where (attrelid = target or attrelid in (select relid from pg_partition_tree(target)))
@@ -68,7 +70,22 @@ $$;
 
 -- Sets the value that existing rows have in a newly added column. PostgreSQL stores it once for all rows, in `attmissingval`.
 create or replace function postgres_cluster.set_value(target text, name name, value text) returns void
-  language sql security definer set search_path = pg_catalog, pg_temp set timezone = 'UTC' set datestyle = 'ISO' set intervalstyle = 'postgres' as $$
-  update pg_attribute set attmissingval = array_in(value::cstring, case typtype when 'd' then typbasetype else t.oid end, -1)
-    from pg_type t where t.oid = atttypid and attrelid = target::regclass and attname = name and atthasmissing
-$$;
+  language plpgsql set search_path = pg_catalog, pg_temp set event_triggers = off
+  set timezone = 'UTC' set datestyle = 'ISO' set intervalstyle = 'postgres' as $$
+declare
+  parsed text := 'postgres_cluster.value_' || pg_backend_pid();
+  base pg_type := (select b from pg_attribute join pg_type t on t.oid = atttypid join pg_type b on b.oid = coalesce(nullif(t.typbasetype, 0), t.oid)
+                    where attrelid = target::regclass and attname = name and atthasmissing);
+begin
+  if base.oid < 16384 or base.typtype = 'e' then
+    update pg_attribute set attmissingval = array_in(value::cstring, base.oid, -1) where attrelid = target::regclass and attname = name;
+  elsif base.oid is not null then
+    -- Parsing the value runs the checks of any domain within its type. So the type's owner parses it, as the default of another column.
+    execute format('create table %1$s (); alter table %1$s owner to %2$s', parsed, base.typowner::regrole);
+    perform postgres_cluster.run_as(base.typowner,
+      array[format('alter table %s add value %s default %L', parsed, base.oid::regtype, (value::text[])[1])]);
+    update pg_attribute a set attmissingval = p.attmissingval from pg_attribute p
+     where a.attrelid = target::regclass and a.attname = name and p.attrelid = parsed::regclass and p.atttypid = base.oid and p.atthasmissing;
+    execute format('drop table %s', parsed);
+  end if;
+end $$;

@@ -1,4 +1,5 @@
 import type { Client } from "pg";
+import { hasInternalSchema, readSchemaOwner } from "./internalSchema.ts";
 
 /** Holds the added operators. Exists only in a database that subscribes to another, and only while the subscription does. */
 export const equalitySchema = "postgres_cluster_equality";
@@ -35,10 +36,12 @@ end $$`;
  * stops all replication with "could not identify an equality operator". `client`: a superuser's session on the subscriber.
  */
 export async function addEqualityOperators(client: Client): Promise<void> {
-  await client.query(`create schema if not exists ${equalitySchema}; ${createOperatorsSql}`);
+  if (!(await hasInternalSchema(client, equalitySchema))) await client.query(`create schema ${equalitySchema}`);
+  await client.query(createOperatorsSql);
 }
 
 /** Call when replication has ended, so that applications do not come to depend on the added operators. */
 export async function dropEqualityOperators(client: Client): Promise<void> {
-  await client.query(`drop schema if exists ${equalitySchema} cascade`);
+  if ((await readSchemaOwner(client, equalitySchema))?.isSuperuser)
+    await client.query(`drop schema ${equalitySchema} cascade`);
 }

@@ -114,17 +114,15 @@ interface AdvancedSequence {
  * Reads the last value of every used sequence, as JSON for `advanceSequences`. After `alter sequence … restart`, `pg_sequences` shows no
  * last value; the value before the restart value is returned instead. Sequences of extensions are skipped: each node has its own.
  */
-export const readSequenceValues = (publisher: Queryable): Promise<string> =>
-  queryValue(
-    publisher,
-    `select coalesce(jsonb_agg(jsonb_build_array(name, value::text)), '[]')::text
+export const sequenceValuesQuery = `select coalesce(jsonb_agg(jsonb_build_array(name, value::text)), '[]')::text as values
   from pg_sequences, format('%I.%I', schemaname, sequencename) name, lateral (select coalesce(last_value,
       case when schemaname !~ '^pg_' and has_schema_privilege(schemaname, 'usage') and has_sequence_privilege(name, 'select') then
         nullif(substring(query_to_xml('select last_value from ' || name, false, true, '')::text from '<last_value>(-?[0-9]+)')::numeric, start_value)
           - increment_by end) offset 0) last(value)
   where value between min_value and max_value and schemaname <> 'postgres_cluster' and not exists (select from pg_depend
-    where classid = 'pg_class'::regclass and objid = name::regclass and deptype = 'e');`,
-  );
+    where classid = 'pg_class'::regclass and objid = name::regclass and deptype = 'e')`;
+
+export const readSequenceValues = (source: Queryable): Promise<string> => queryValue(source, `${sequenceValuesQuery};`);
 
 /**
  * Advances sequences to the result of `readSequenceValues`, because PostgreSQL does not replicate them. Never moves one backwards, so no

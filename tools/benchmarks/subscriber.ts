@@ -3,7 +3,6 @@ import type { Client } from "pg";
 import { parse } from "yaml";
 import type { Container } from "../../src/docker/container.ts";
 import { engineAt } from "../../src/docker/engine.ts";
-import { dumpSchemaScript } from "../../src/features/logical/schemaCopy.ts";
 import { publisherConninfo, subscriptionName } from "../../src/features/logical/subscriber.ts";
 import { internalHostName, paths } from "../../src/model/paths.ts";
 import { withConnection } from "../../src/postgres/connections.ts";
@@ -110,9 +109,7 @@ async function timeCreateSubscription(cluster: TestCluster) {
     pg_ctl start --silent --wait -D data -l log
     createuser app
     createdb --owner=app app
-    set -- '${source}'
-    { ${dumpSchemaScript}
-    } > schema.sql
+    pg_dump -d '${source}' --schema-only --table='public.*' --no-publications > schema.sql
     psql -Xq -v ON_ERROR_STOP=1 -d app -f schema.sql > /dev/null`);
   const seconds = await measureSeconds(async () => {
     await subscriber.sql(`create subscription hand connection '${source}' publication shop`);

@@ -8,9 +8,10 @@ import { asYaml } from "../../util/yaml.ts";
 export function renderPatroni(spec: ClusterSpec, arbiters: readonly Address[], logins: readonly string[]): string {
   const { database, backups, baseBackupMaxRate, hosts, nodes, allow, maxLag } = spec;
   const clientPoolers = hasClientPoolers(spec) ? spec.clientHosts!.map(({ address }) => `${address}/32`) : [];
-  const upgrading = nodes.some(({ postgres }) => postgres !== undefined) ? [upgradeRole, upgradeCopyRole] : [];
+  const upgrading = nodes.some(({ postgres }) => postgres !== undefined) ? [upgradeRole] : [];
   // Without direct ports, clients reach a node only through a proxy or a pooler, never at its port for other hosts.
   const directClients = allow && nodes.some(({ directPort }) => directPort) ? allow : [];
+  const internal = ["samenet", ...(isMultiHost({ hosts }) ? hosts.map(({ address }) => `${address}/32`) : [])];
   const { ca, certificate } = paths;
   const client = { sslmode: "verify-full", sslrootcert: ca, sslcert: certificate, sslkey: certificate };
   return asYaml({
@@ -72,9 +73,13 @@ export function renderPatroni(spec: ClusterSpec, arbiters: readonly Address[], l
       parameters: { ...fixedParameters, ...(hasClientPoolers(spec) && { ssl_ca_file: paths.loginCas }) },
       pg_hba: [
         ...clientPoolers.map((from) => `hostssl postgres ${authUser} ${from} cert map=client`),
+        // The temporary roles that load a restored database, or an upgrade's copy. Their owners may have no access to it.
+        ...(upgrading.length > 0 ? internal : ["127.0.0.1/32"]).map(
+          (from) => `hostssl all /^${delegatePrefix} ${from} scram-sha-256`,
+        ),
         ...accessRules(
           database,
-          ["samenet", ...(isMultiHost({ hosts }) ? hosts.map(({ address }) => `${address}/32`) : [])],
+          internal,
           [...logins.map((role) => ["postgres", role] as const), ...upgrading.map((role) => ["all", role] as const)],
           allow ? ["samenet", ...allowedNetworks({ ...spec, allow: directClients })] : ["all"],
         ),
@@ -102,11 +107,8 @@ export const hasClientPoolers = ({ clientHosts, pooling }: ClusterSpec): boolean
 
 /** The role with which the nodes of an upgrade read the cluster that they replicate from. It exists only during the upgrade. */
 export const upgradeRole = "postgres_cluster_upgrade";
-/**
- * The role that copies rows during an upgrade. Not a superuser, because reading or writing a row can run the table
- * owner's functions.
- */
-export const upgradeCopyRole = "postgres_cluster_copy";
+/** The start of the names that `create_delegate` in asOwner.sql chooses. */
+const delegatePrefix = "postgres_cluster_as_";
 
 const fixedParameters = {
   unix_socket_directories: paths.socketDirectory,

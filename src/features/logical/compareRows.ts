@@ -1,7 +1,7 @@
 import pg, { type Client } from "pg";
+import { OwnerReader } from "../../postgres/asOwner.ts";
 import { waitForCatchUp } from "../../replication/subscription.ts";
 import { pluralize } from "../../util/units.ts";
-import { type UnprivilegedQuery, unprivilegedQuery } from "./privileges.ts";
 import { type ComparedTable, hashedRows, hashSettings, keySql, type Side, tablesQuery } from "./rowHashes.ts";
 
 /** The result of comparing one published table with its copy on a subscriber. */
@@ -39,7 +39,7 @@ export interface ComparisonTarget {
   readonly subscriber: Client;
 }
 
-type Context = ComparisonTarget & { readonly query: Readonly<Record<Side, UnprivilegedQuery>> };
+type Context = ComparisonTarget & { readonly readers: Readonly<Record<Side, OwnerReader>> };
 
 const rowsPerRange = 20_000;
 /** The comparison of a table stops after this many differing rows. */
@@ -60,8 +60,8 @@ export async function compareTables(
 ): Promise<readonly TableComparison[]> {
   const { node, publications, publisher, subscriber } = target;
   for (const client of [publisher, subscriber]) await client.query(hashSettings);
-  const query = { publisher: await unprivilegedQuery(publisher), subscriber: await unprivilegedQuery(subscriber) };
-  const context = { ...target, query };
+  const readers = { publisher: await OwnerReader.of(publisher), subscriber: await OwnerReader.of(subscriber) };
+  const context = { ...target, readers };
   const { rows } = await publisher.query<ComparedTable>(tablesQuery, [publications]);
   const tables = rows.filter(({ table }) => !except.includes(table));
   const equal = await findEqualSmallTables(context, tables);
@@ -104,16 +104,16 @@ type Outcome = Pick<TableComparison, "rows" | "skipped" | "differences">;
 const tablesPerQuery = 50;
 
 /** A fast path for schemas with many tables, most of which are small and equal: compares them in batches and returns the equal ones. */
-async function findEqualSmallTables({ query }: Context, tables: readonly ComparedTable[]) {
+async function findEqualSmallTables({ readers }: Context, tables: readonly ComparedTable[]) {
   const equal = new Map<string, Outcome>();
   const small = tables.filter(({ small, unpublished }) => small && !unpublished);
   for (let index = 0; index < small.length; index += tablesPerQuery) {
     const read = (side: Side) => {
-      const queries = small.slice(index, index + tablesPerQuery).map(
-        (each) => `select ${pg.escapeLiteral(each.table)} as table, ${checksumColumns}
-          from ${hashedRows(each, side)}`,
-      );
-      return query[side]<Checksum & { table: string }>(queries.join(" union all "));
+      const queries = small.slice(index, index + tablesPerQuery).map((each) => ({
+        table: each.table,
+        query: `select ${pg.escapeLiteral(each.table)} as table, ${checksumColumns} from ${hashedRows(each, side)}`,
+      }));
+      return readers[side].readAll<Checksum & { table: string }>(queries);
     };
     const [originals, copies] = await Promise.all([read("publisher"), read("subscriber")]);
     const hashes = new Map(copies.map(({ table, hash }) => [table, hash]));
@@ -125,7 +125,7 @@ async function findEqualSmallTables({ query }: Context, tables: readonly Compare
 }
 
 async function compareByKey(context: Context, table: ComparedTable, budgetMs: number): Promise<Outcome> {
-  const { query } = context;
+  const { readers } = context;
   const keys = table.key.map((_, index) => `k${index}`).join(", ");
   const texts = table.key.map((_, index) => `k${index}::text`).join(", ");
   const bound = (position: number) =>
@@ -138,7 +138,8 @@ async function compareByKey(context: Context, table: ComparedTable, budgetMs: nu
   let after: string | undefined;
   for (;;) {
     const begin = after ? `where (${keys}) > (${bound(1)})` : "";
-    const [range] = await query.publisher<Checksum & { last: string }>(
+    const [range] = await readers.publisher.read<Checksum & { last: string }>(
+      table.table,
       `select ${checksumColumns}, (array_agg(last))[count(*)] as last
          from (select hash, array[${texts}]::text as last from ${hashedRows(table, "publisher")} ${begin} order by ${keys} limit ${rowsPerRange}) r`,
       ...(after ? [after] : []),
@@ -147,14 +148,17 @@ async function compareByKey(context: Context, table: ComparedTable, budgetMs: nu
     const conditions = [after && `(${keys}) > (${bound(1)})`, !isLast && `(${keys}) <= (${bound(after ? 2 : 1)})`];
     const where = conditions.some(Boolean) ? `where ${conditions.filter(Boolean).join(" and ")}` : "";
     const limits = [...(after ? [after] : []), ...(isLast ? [] : [range!.last])];
-    const [copy] = await query.subscriber<Checksum>(
+    const [copy] = await readers.subscriber.read<Checksum>(
+      table.table,
       `select ${checksumColumns} from ${hashedRows(table, "subscriber")} ${where}`,
       ...limits,
     );
     if (range!.rows !== copy!.rows || range!.hash !== copy!.hash) {
       const list = async (side: Side) => {
         const sql = `select array[${texts}]::text as key, hash::text as hash from ${hashedRows(table, side)} ${where}`;
-        return new Map((await query[side]<RowHash>(sql, ...limits)).map(({ key, hash }) => [key, hash]));
+        return new Map(
+          (await readers[side].read<RowHash>(table.table, sql, ...limits)).map(({ key, hash }) => [key, hash]),
+        );
       };
       const [originals, copies] = [await list("publisher"), await list("subscriber")];
       const suspects = [...new Set([...originals.keys(), ...copies.keys()])].filter(
@@ -177,7 +181,8 @@ async function compareByKey(context: Context, table: ComparedTable, budgetMs: nu
     after = range!.last;
     if (elapsedMs > budgetMs / 2) {
       sampled = true;
-      const [random] = await query.publisher<{ key: string }>(
+      const [random] = await readers.publisher.read<{ key: string }>(
+        table.table,
         `select array[${table.key.map((column) => `(${keySql(column).value})::text`).join(", ")}]::text as key from ${sampleOf(table.table)} order by random() limit 1`,
       );
       after = random?.key;
@@ -218,13 +223,13 @@ async function recheckRows({ publisher, slot }: Context, suspects: readonly stri
 const describeDifference = (rows: number, copies: number): RowDifference["problem"] =>
   copies < rows ? "is missing" : copies > rows ? "is not on the publisher" : "is different";
 
-function keyedHashReader({ query }: Context, table: ComparedTable): HashReader {
+function keyedHashReader({ readers }: Context, table: ComparedTable): HashReader {
   const wanted = table.key
     .map((column, index) => `k${index} = (w.key::text[])[${index + 1}]::${keySql(column).type}`)
     .join(" and ");
   return async (side, keys) => {
     const sql = `select w.key, hash::text as hash from unnest($1) w(key) join ${hashedRows(table, side)} on ${wanted}`;
-    return new Map((await query[side]<RowHash>(sql, ...keys)).map(({ key, hash }) => [key, hash]));
+    return new Map((await readers[side].read<RowHash>(table.table, sql, ...keys)).map(({ key, hash }) => [key, hash]));
   };
 }
 
@@ -241,12 +246,15 @@ function parseArray(text: string): string[] {
 
 /** A table without a key cannot be split into ranges, so the whole table must be equal at one moment. */
 async function compareWholeTable(context: Context, table: ComparedTable, budgetMs: number): Promise<Outcome> {
-  const { publisher, subscriber, query } = context;
+  const { publisher, subscriber, readers } = context;
   const setStatementTimeout = (milliseconds: number) =>
     Promise.all([publisher, subscriber].map((client) => client.query(`set statement_timeout = ${milliseconds}`)));
   const rows = { publisher: 0, subscriber: 0 };
   const read: HashReader = async (side) => {
-    const [checksum] = await query[side]<Checksum>(`select ${checksumColumns} from ${hashedRows(table, side)}`);
+    const [checksum] = await readers[side].read<Checksum>(
+      table.table,
+      `select ${checksumColumns} from ${hashedRows(table, side)}`,
+    );
     rows[side] = checksum!.rows;
     return new Map([["", checksum!.hash]]);
   };

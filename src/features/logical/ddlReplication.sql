@@ -15,7 +15,7 @@ create or replace view postgres_cluster.tables_in_schemas as
 -- Adds the unpublished tables of published schemas to their publications; with `recent`, only those that this transaction created, moved or
 -- detached. Excludes tables that belong to an extension or are in an extension's schema: each node has its own rows in them.
 create or replace function postgres_cluster.publish_tables(recent bool) returns table (publication name, target text, definition jsonb)
-  language plpgsql security definer set search_path = '' as $$
+  language plpgsql set search_path = pg_catalog, pg_temp as $$
 #variable_conflict use_column
 declare added record;
 begin
@@ -35,20 +35,21 @@ begin
 end $$;
 
 -- Queues a statement for the subscribers. The publisher does not run it again.
-create or replace function postgres_cluster.send(sql text) returns void language sql set search_path = '' as $$
+create or replace function postgres_cluster.send(sql text) returns void language sql set search_path = pg_catalog, pg_temp as $$
   insert into postgres_cluster.statements (sql, search_path, settings)
     select sql, coalesce(session->>'search_path', ''), session - 'search_path'
-      from cast(coalesce(nullif(current_setting('postgres_cluster.session', true), ''), '{}') as jsonb) session
+      from cast(coalesce(nullif(current_setting('postgres_cluster.sender', true), ''), '{}') as jsonb) session
 $$;
 
 -- Whether DDL in a schema stays local: temporary objects, our own, and those that an extension creates in its schema on every node.
-create or replace function postgres_cluster.is_own(schema text) returns bool language sql stable set search_path = '' as $$
+create or replace function postgres_cluster.is_own(schema text) returns bool language sql stable set search_path = pg_catalog, pg_temp as $$
   select schema in ('pg_temp', 'postgres_cluster') or exists (select from pg_namespace join pg_depend on objid = pg_namespace.oid
     where nspname = schema and classid = 'pg_namespace'::regclass and deptype = 'e')
 $$;
 
 -- Replicates a DROP by listing the dropped objects. The original might also name objects that exist only on a subscriber.
-create or replace function postgres_cluster.send_drop(tag text, context text) returns void language plpgsql set search_path = '' as $$
+create or replace function postgres_cluster.send_drop(tag text, context text) returns void
+  language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   statement text := postgres_cluster.running_statement(postgres_cluster.running_string(context), tag);
   gone record;
@@ -75,8 +76,18 @@ begin
   end if;
 end $$;
 
-create or replace function postgres_cluster.send_made(tag text, context text) returns void language plpgsql set search_path = '' as $$
+-- Subscribers run all DDL as the database owner. That gives nothing more to a role that can put its code into a replicated table anyway
+-- (SECURITY.md), but any role can run some DDL, such as ALTER DEFAULT PRIVILEGES.
+create or replace function postgres_cluster.may_send(author name) returns bool language sql set search_path = pg_catalog, pg_temp as $$
+  select pg_has_role(author, 'OWNER'::regrole, 'usage') or has_database_privilege(author, current_database(), 'create')
+      or exists (select from pg_namespace where nspname !~ '^pg_' and has_schema_privilege(author, oid, 'create'))
+      or exists (select from pg_class where relpersistence <> 't' and pg_has_role(author, relowner, 'usage'))
+$$;
+
+create or replace function postgres_cluster.send_made(tag text, context text) returns void
+  language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
+  author name := postgres_cluster.statement_author();
   statement text := postgres_cluster.written_statement(tag, context);
   changed oid[];
   roles text[];
@@ -86,6 +97,10 @@ begin
      and not (classid = 'pg_trigger'::regclass and exists (select from pg_trigger t join pg_proc p on p.oid = tgfoid
                 where t.oid = c.objid and postgres_cluster.is_own(pronamespace::regnamespace::text)));
   if changed is null or postgres_cluster.grants_on_temporary(tag, statement) then return; end if;
+  if not postgres_cluster.may_send(author) or postgres_cluster.is_step(statement) then
+    raise warning 'subscribers do not get this change, because % owns no table and may not create one', author;
+    return;
+  end if;
   if tag ~ 'TABLE|TYPE|DOMAIN|SELECT INTO' and pg_my_temp_schema() <> 0 and exists (
     select from pg_event_trigger_ddl_commands() c join pg_depend d using (classid, objid), pg_identify_object(refclassid, refobjid, 0) used
      where objid = any(changed) and used.schema = pg_my_temp_schema()::regnamespace::text)
@@ -97,7 +112,7 @@ begin
     if statement is null then return; end if;
   end if;
   statement := postgres_cluster.repeatable(tag, statement, changed);
-  roles := (select array_agg(rolname) from pg_roles where rolname not like 'pg\_%' and rolname <> current_user and rolname <> session_user
+  roles := (select array_agg(rolname) from pg_roles where rolname not like 'pg\_%' and oid <> 'OWNER'::regrole and rolname <> session_user
                 and strpos(lower(statement), lower(rolname)) > 0 and tag ~ 'GRANT|REVOKE|PRIVILEGES|POLICY|SCHEMA|OWNER');
   if roles is not null then perform postgres_cluster.send(format('select postgres_cluster.make_roles(%L)', roles)); end if;
   perform postgres_cluster.send(statement);
@@ -134,25 +149,28 @@ begin
 end $$;
 
 -- Whether an expression may evaluate differently on a subscriber. PostgreSQL does not store a USING clause, so its text is inspected.
-create or replace function postgres_cluster.may_vary(expression text) returns bool language sql stable strict set search_path = '' as $$
+create or replace function postgres_cluster.may_vary(expression text) returns bool
+  language sql stable strict set search_path = pg_catalog, pg_temp as $$
   select expression ~* '\m(current_(date|time|user)|localtime)' or exists (
     select from regexp_matches(expression, '(\w+)"?\s*\(', 'g') called join pg_proc on proname in (called[1]::name, lower(called[1])::name)
      where provolatile <> 'i')
 $$;
 
 -- Adds partitions and inheritance children: ALTER TABLE changes them too, but event triggers do not report them.
-create or replace function postgres_cluster.with_descendants(relations oid[]) returns setof oid language sql stable set search_path = '' rows 1 as $$
+create or replace function postgres_cluster.with_descendants(relations oid[]) returns setof oid
+  language sql stable set search_path = pg_catalog, pg_temp rows 1 as $$
   with recursive tree(relation) as (select unnest(relations) union select inhrelid from tree join pg_inherits on inhparent = relation)
   table tree
 $$;
 
 -- Whether a table may have rows. Checks its size, which needs no privileges on it; so it is also true for recently deleted rows.
-create or replace function postgres_cluster.has_rows(target regclass) returns bool language sql set search_path = '' as $$
+create or replace function postgres_cluster.has_rows(target regclass) returns bool language sql set search_path = pg_catalog, pg_temp as $$
   select coalesce(sum(pg_relation_size(relid)), 0) > 0 from (select target as relid union select relid from pg_partition_tree(target)) t
 $$;
 
 -- Rejects published columns of catalog types that can be output as text but accept no input.
-create or replace function postgres_cluster.refuse_unreadable(target regclass) returns void language plpgsql set search_path = '' as $$
+create or replace function postgres_cluster.refuse_unreadable(target regclass) returns void
+  language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare unreadable record;
 begin
   select attname, atttypid::regtype as type into unreadable from pg_attribute
@@ -163,7 +181,8 @@ begin
   end if;
 end $$;
 
-create or replace function postgres_cluster.send_tables(tag text, changed oid[]) returns void language plpgsql set search_path = '' as $$
+create or replace function postgres_cluster.send_tables(tag text, changed oid[]) returns void
+  language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   added record;
   target regclass;
@@ -199,8 +218,8 @@ begin
 end $$;
 
 -- Sends the rows of a newly attached partition. PostgreSQL does not, unless the table was already published by itself.
-create or replace function postgres_cluster.send_attached(changed oid[]) returns void language plpgsql security definer
-  set search_path = '' set session_replication_role = replica as $$
+create or replace function postgres_cluster.send_attached(changed oid[]) returns void language plpgsql
+  set search_path = pg_catalog, pg_temp set session_replication_role = replica as $$
 declare attached record;
 begin
   for attached in
@@ -220,14 +239,16 @@ begin
 end $$;
 
 -- After SET LOGGED: sends the rows that a partition received while it was unlogged.
-create or replace function postgres_cluster.send_logged(changed oid[]) returns void language plpgsql security definer set search_path = '' as $$
+create or replace function postgres_cluster.send_logged(changed oid[]) returns void
+  language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   perform postgres_cluster.resend_rows(relation, 'empty_partition') from (
     select relation from unnest(changed::regclass[]) relation, pg_partition_ancestors(relation) join postgres_cluster.published on prrelid = relid
      where relid <> relation group by 1 having bool_and(pubdelete)) partitions;
 end $$;
 
-create or replace function postgres_cluster.send_rows(target regclass) returns void language plpgsql security definer set search_path = '' as $$
+create or replace function postgres_cluster.send_rows(target regclass) returns void
+  language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   if exists (select from postgres_cluster.published where prrelid = target) then perform postgres_cluster.resend_rows(target, 'forget_rows'); end if;
 end $$;
@@ -235,7 +256,7 @@ end $$;
 -- Replicates a table's current rows by deleting and reinserting them, without firing triggers or foreign keys. `emptying`: the function
 -- that empties the table on a subscriber.
 create or replace function postgres_cluster.resend_rows(target regclass, emptying name) returns void language plpgsql
-  set search_path = '' set session_replication_role = replica as $$
+  set search_path = pg_catalog, pg_temp set session_replication_role = replica as $$
 declare
   tree regclass[] := array(select target union select relid from pg_partition_tree(target));
   keyless regclass[];
@@ -256,28 +277,31 @@ begin
 end $$;
 
 -- A table reference for SQL that includes partitions, but not inheritance children.
-create or replace function postgres_cluster.own_rows(target regclass) returns text language sql stable set search_path = '' as $$
+create or replace function postgres_cluster.own_rows(target regclass) returns text
+  language sql stable set search_path = pg_catalog, pg_temp as $$
   select concat(case when relkind <> 'p' then 'only ' end, target) from pg_class where oid = target
 $$;
 
-create or replace function postgres_cluster.replace_rows(target regclass) returns void language plpgsql security definer set search_path = '' as $$
+create or replace function postgres_cluster.replace_rows(target regclass) returns void
+  language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare names text := (select string_agg(quote_ident(attname), ', ' order by attnum)
                          from pg_attribute where attrelid = target and attnum > 0 and not attisdropped and attgenerated = '');
 begin
   -- The count makes all deletes precede the first insert. Without a key, a subscriber could otherwise delete a reinserted duplicate.
-  execute format('with gone as (delete from %s returning %s) insert into %s %s select %s from gone where (select count(*) from gone) > 0',
-    postgres_cluster.own_rows(target), coalesce(names, '1'), target, '(' || names || ') overriding system value', names);
+  perform postgres_cluster.write_as_owner(target, array[format(
+    'with gone as (delete from %s returning %s) insert into %s %s select %s from gone where (select count(*) from gone) > 0',
+    postgres_cluster.own_rows(target), coalesce(names, '1'), target, '(' || names || ') overriding system value', names)]);
 end $$;
-alter function postgres_cluster.replace_rows owner to subscriber;
-revoke execute on function postgres_cluster.replace_rows from public;
 
-create or replace function postgres_cluster.note_rewrite() returns event_trigger language plpgsql security definer set search_path = '' as $$
+create or replace function postgres_cluster.note_rewrite() returns event_trigger
+  language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   if postgres_cluster.rewrite_computes() then perform set_config('postgres_cluster.rewritten', 'on', true); end if;
 end $$;
 
 -- The statement that creates an extension on subscribers. Null, with a warning, if only a superuser may create the extension.
-create or replace function postgres_cluster.extension_statement(extension oid) returns text language plpgsql set search_path = '' as $$
+create or replace function postgres_cluster.extension_statement(extension oid) returns text
+  language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare found record;
 begin
   select extname, nspname, exists (select from pg_available_extension_versions where name = extname and (trusted or not superuser)) as allowed into found
@@ -288,12 +312,13 @@ begin
   return null;
 end $$;
 
-create or replace function postgres_cluster.declare_extension(name text) returns text language sql set search_path = '' as $$
+create or replace function postgres_cluster.declare_extension(name text) returns text
+  language sql set search_path = pg_catalog, pg_temp as $$
   select format('Declare it in the stack config, `databases: [{ name: %s, extensions: [%s] }]`, and run `up`: every node gets it.', current_database(), name)
 $$;
 
-create or replace function postgres_cluster.name_extensions() returns event_trigger language plpgsql security definer
-  set search_path = '' as $$
+create or replace function postgres_cluster.name_extensions() returns event_trigger language plpgsql
+  set search_path = pg_catalog, pg_temp as $$
 declare extension text;
 begin
   for extension in
@@ -309,18 +334,13 @@ end $$;
 -- The event trigger that captures DDL. A change that cannot be replicated is rejected, because later rows might not fit the subscriber's
 -- table and would stop all replication. Privileges and comments do not affect rows, and a new table can stay unpublished until the next
 -- `up`, so these only get a warning.
-create or replace function postgres_cluster.send_change() returns event_trigger language plpgsql security definer as $$
-declare
-  -- The settings that a statement's meaning depends on. They must not affect the statements in this function.
-  session jsonb := (select pg_catalog.jsonb_object_agg(name, pg_catalog.current_setting(name))
-    from pg_catalog.unnest(array['search_path', 'standard_conforming_strings', 'backslash_quote', 'datestyle', 'intervalstyle',
-      'timezone', 'transform_null_equals', 'array_nulls', 'xmloption']) name);
-  context text;
+create or replace function postgres_cluster.send_change() returns event_trigger
+  language plpgsql security definer set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
+declare context text;
 begin
-  perform pg_catalog.set_config('search_path', '', true), pg_catalog.set_config('standard_conforming_strings', 'on', true);
   if current_setting('postgres_cluster.running', true) is distinct from 'on' and not exists (select from postgres_cluster.origin)
      and tg_tag !~ '(PUBLICATION|SUBSCRIPTION|EVENT TRIGGER|USER MAPPING)$|^(REINDEX|REFRESH)' then
-    perform set_config('postgres_cluster.running', 'on', true), set_config('postgres_cluster.session', session::text, true);
+    perform set_config('postgres_cluster.running', 'on', true), set_config('postgres_cluster.sender', current_setting('postgres_cluster.session'), true);
     begin
       get diagnostics context = pg_context;
       if tg_event = 'ddl_command_end' and tg_tag !~ '^DROP' then
@@ -341,24 +361,14 @@ begin
     end;
     perform set_config('postgres_cluster.running', '', true);
   end if;
-  perform set_config(key, value, true) from jsonb_each_text(session) where key in ('search_path', 'standard_conforming_strings');
 end $$;
+revoke execute on function postgres_cluster.send_change from public;
 
--- The functions that capture and replay DDL belong to the database owner, so that they run with no more than the owner's privileges. This
--- guard keeps DROP OWNED and the like from dropping them.
-create or replace function postgres_cluster.keep_own() returns event_trigger language plpgsql set search_path = '' as $$
-begin
-  if exists (select from pg_event_trigger_dropped_objects() where object_type = 'function' and schema_name = 'postgres_cluster'
-                and address_names[2] in ('send_change', 'name_extensions', 'run_statement')) then
-    raise dependent_objects_still_exist using message = 'this would also drop the objects that replicate schema changes to subscribers',
-      hint = 'Leave out the schema postgres_cluster. To start over, drop your schemas: `drop schema public cascade; create schema public`. Then create the tables again, and run `up`.';
-  end if;
-end $$;
-
--- The subscriber's side. Queued statements run as the owner, and call these functions for the steps that need a superuser.
+-- The subscriber's side. `is_step` in setup.sql lists those of these functions that need a superuser.
 
 -- Creates missing roles without login or privileges, so that the schema can refer to them.
-create or replace function postgres_cluster.make_roles(names text[]) returns void language plpgsql security definer set search_path = '' as $$
+create or replace function postgres_cluster.make_roles(names text[]) returns void
+  language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare name text;
 begin
   foreach name in array names loop
@@ -366,7 +376,8 @@ begin
   end loop;
 end $$;
 
-create or replace function postgres_cluster.set_bounds(target regclass, bounds text) returns void language plpgsql set search_path = '' as $$
+create or replace function postgres_cluster.set_bounds(target regclass, bounds text) returns void
+  language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare parent regclass := (select inhparent from pg_inherits join pg_class on oid = inhrelid where oid = target and pg_get_expr(relpartbound, oid) <> bounds);
 begin
   if parent is not null then
@@ -376,7 +387,7 @@ end $$;
 
 -- Subscribes to a table from this LSN on, without table synchronization. The table is new, or a detached partition whose rows are here.
 create or replace function postgres_cluster.follow(publication name, target text, definition jsonb, is_new bool) returns void
-  language plpgsql security definer set search_path = '' as $$
+  language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   if is_new and postgres_cluster.has_rows(target) then
     raise warning '% has rows of its own', target; -- `up` reports this, with a remedy
@@ -391,30 +402,26 @@ begin
     on conflict do nothing;
 end $$;
 
-create or replace function postgres_cluster.forget_rows(target text) returns void language plpgsql security definer set search_path = '' as $$
+create or replace function postgres_cluster.forget_rows(target text) returns void
+  language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   if exists (select from pg_subscription_rel where srrelid = target::regclass) then
     perform postgres_cluster.delete_from(postgres_cluster.own_rows(target));
   end if;
 end $$;
 
-revoke execute on function postgres_cluster.publish_tables(bool), postgres_cluster.computed_values,
-  postgres_cluster.send_rows, postgres_cluster.make_roles, postgres_cluster.follow, postgres_cluster.forget_rows,
-  postgres_cluster.set_value, postgres_cluster.send_attached, postgres_cluster.send_logged from public;
-grant execute on function postgres_cluster.publish_tables(bool), postgres_cluster.computed_values,
-  postgres_cluster.send_rows, postgres_cluster.make_roles, postgres_cluster.follow, postgres_cluster.forget_rows,
-  postgres_cluster.set_value, postgres_cluster.send_attached, postgres_cluster.send_logged to OWNER;
 
-alter function postgres_cluster.send_change owner to OWNER;
-alter function postgres_cluster.name_extensions owner to OWNER;
 drop event trigger if exists postgres_cluster_partitions;
+-- Event triggers fire in the order of their names.
+drop event trigger if exists postgres_cluster_change_author;
+create event trigger postgres_cluster_change_author on ddl_command_end execute function postgres_cluster.note_session();
+drop event trigger if exists postgres_cluster_drop_author;
+create event trigger postgres_cluster_drop_author on sql_drop execute function postgres_cluster.note_session();
 drop event trigger if exists postgres_cluster_changes;
 create event trigger postgres_cluster_changes on ddl_command_end execute function postgres_cluster.send_change();
 drop event trigger if exists postgres_cluster_drops;
 create event trigger postgres_cluster_drops on sql_drop execute function postgres_cluster.send_change();
-drop event trigger if exists postgres_cluster_keeps;
-create event trigger postgres_cluster_keeps on sql_drop when tag in ('DROP OWNED', 'DROP FUNCTION', 'DROP ROUTINE')
-  execute function postgres_cluster.keep_own();
+drop function if exists postgres_cluster.keep_own cascade;
 drop event trigger if exists postgres_cluster_rewrites;
 create event trigger postgres_cluster_rewrites on table_rewrite execute function postgres_cluster.note_rewrite();
 drop event trigger if exists postgres_cluster_extensions;

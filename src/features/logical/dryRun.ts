@@ -1,13 +1,13 @@
 import type { Client } from "pg";
 import type { Container } from "../../docker/container.ts";
 import { JobContainer } from "../../docker/job.ts";
-import { timeLimits } from "../../docker/timeLimits.ts";
 import type { ClusterPlan } from "../../model/clusterPlan.ts";
 import { withConnection } from "../../postgres/connections.ts";
 import { startIsolatedServer } from "../../postgres/isolatedServer.ts";
+import { restoreSchema } from "../../replication/restoreSchema.ts";
 import { createMissingRoles } from "../../replication/subscription.ts";
 import { installLogicalSchema } from "./install.ts";
-import { dumpSchemaScript, enterTempDir, listRoles } from "./schemaCopy.ts";
+import { dumpSchema, listRoles } from "./schemaCopy.ts";
 
 /** Runs `changes` on a temporary server that has the publisher's schema but no rows, so that errors surface before any real change. */
 export async function dryRunChanges(
@@ -19,18 +19,16 @@ export async function dryRunChanges(
   const image = (await container.inspect())!.Image;
   const limits = nodes.find((node) => node.container === container.name)!.resources;
   await using job = await JobContainer.start({ stack, purpose: "schema", image, limits }, container.engine);
-  const [schema] = await Promise.all([
-    container
-      .withTimeLimit(timeLimits.maintenance)
-      .run(["bash", "-c", `set -euo pipefail; ${enterTempDir}\n${dumpSchemaScript}`, "dump", database]),
+  const [entries] = await Promise.all([
+    dumpSchema(container, database),
     startIsolatedServer(job.container, ["--wal_level=logical", "--fsync=off"]),
   ]);
   await withConnection(job.container, async (client) => {
     await createMissingRoles(client, await listRoles(publisher));
     await client.query(`create database "${database}" owner "${owner}"`);
   });
-  await job.container.run(["psql", "-Xq1", "-v", "ON_ERROR_STOP=1", "-d", database, "-o", "/dev/null"], schema);
   const work = async (client: Client) => {
+    await restoreSchema({ source: publisher, target: client, entries });
     await installLogicalSchema(client, owner);
     await client.query("begin");
     await changes(client);

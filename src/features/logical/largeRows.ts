@@ -4,11 +4,12 @@ import type { ClusterPlan } from "../../model/clusterPlan.ts";
 import { stackConfigPath } from "../../model/clusterSpec.ts";
 import { formatNumber } from "../../model/keys/parameters.ts";
 import { type Crash, isCrashLoop, isOutOfMemory, readCrashes } from "../../observe/crashes.ts";
+import type { TableQuery } from "../../postgres/asOwner.ts";
+import { OwnerReader } from "../../postgres/asOwner.ts";
 import type { Connections } from "../../postgres/connections.ts";
 import { formatBytes } from "../../util/units.ts";
 import { until } from "../../util/until.ts";
 import { UserError } from "../../util/userError.ts";
-import { unprivilegedQuery } from "./privileges.ts";
 import { onPrimary } from "./subscriber.ts";
 
 /** Describes a row that a node has too little memory to replicate. */
@@ -52,11 +53,9 @@ const reserveBytes = 512 * 1024 ** 2;
 /** Finds the publisher's largest row. Null if no table has large values any more. */
 async function findWidestRow(plan: ClusterPlan, connections: Connections): Promise<WidestRow | null> {
   const search = async (client: Client) => {
-    const query = await unprivilegedQuery(client);
-    const queries = (await query<{ query: string }>(rowSizeQueries)).map((row) => row.query);
-    if (queries.length === 0) return null;
-    const [widest] = await query<WidestRow>(`${queries.join(" union all ")} order by bytes desc limit 1`);
-    return widest!;
+    const { rows } = await client.query<TableQuery>(rowSizeQueries);
+    const widest = await (await OwnerReader.of(client)).readAll<WidestRow>(rows);
+    return widest.toSorted((a, b) => b.bytes - a.bytes)[0] ?? null;
   };
   const { publisher } = plan.logical!;
   let lastError = "";
@@ -76,7 +75,8 @@ interface WidestRow {
 
 /** Generates a query for each table with over 10 MB of TOAST data. These read sizes from TOAST pointers, not the values themselves. */
 const rowSizeQueries = `
-  select format('select %L as table, coalesce(max(%s), 0) as bytes from only %s', relation, string_agg(size, ' + '), relation) as query
+  select relation::text as table,
+         format('select %L as table, coalesce(max(%s), 0) as bytes from only %s', relation, string_agg(size, ' + '), relation) as query
     from (select c.oid::regclass as relation, format('coalesce(%s(%I), 0)::bigint',
                  case when atttypid in ('text'::regtype, 'varchar'::regtype, 'bytea'::regtype) then 'octet_length' else 'pg_column_size' end,
                  attname) as size

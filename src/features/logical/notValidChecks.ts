@@ -1,5 +1,5 @@
+import { runAs } from "../../postgres/asOwner.ts";
 import { inTransaction, maxLockWaitMs, withLockRetry } from "../../replication/lockWaits.ts";
-import { runAs } from "./privileges.ts";
 import type { Subscriber } from "./subscriber.ts";
 
 /**

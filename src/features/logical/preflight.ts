@@ -5,10 +5,10 @@ import { containerOf, findUnreachableHosts, withoutUnreachableNodes } from "../.
 import { ignoreNotFound } from "../../docker/container.ts";
 import type { ClusterPlan, ScopePlan } from "../../model/clusterPlan.ts";
 import { clientScope, containerPlanOf, repositoryContainers } from "../../model/clusterPlan.ts";
+import { OwnerReader } from "../../postgres/asOwner.ts";
 import { Patroni } from "../../postgres/patroni.ts";
 import { requirePrimary } from "../../postgres/readings.ts";
 import type { PublicationSpec } from "./keys.ts";
-import { unprivilegedQuery } from "./privileges.ts";
 import { quoteTableName } from "./remedies.ts";
 import { describeLocalRows } from "./tableSync.ts";
 
@@ -36,8 +36,9 @@ async function findLocalRows(subscriber: Client, tables: readonly string[]): Pro
       where id is not null and id not in (select relation from postgres_cluster.copies union select srrelid from pg_subscription_rel)`,
     [tables],
   );
-  const query = await unprivilegedQuery(subscriber);
-  for (const { name } of rows) if ((await query(`select 1 as filled from ${name} limit 1`)).length > 0) return name;
+  const reader = await OwnerReader.of(subscriber);
+  for (const { name } of rows)
+    if ((await reader.read(name, `select 1 as filled from ${name} limit 1`)).length > 0) return name;
   return undefined;
 }
 

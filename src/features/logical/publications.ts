@@ -1,7 +1,7 @@
 import pg, { type Client } from "pg";
+import { OwnerReader } from "../../postgres/asOwner.ts";
 import { UserError, userMessage } from "../../util/userError.ts";
 import type { LogicalSpec, PublicationSpec } from "./keys.ts";
-import { runAllUnprivileged, type UnprivilegedQuery, unprivilegedQuery } from "./privileges.ts";
 import { quoteTableName } from "./remedies.ts";
 
 /** The publication of the DDL queue (setup.sql). Every subscriber subscribes to it. */
@@ -211,7 +211,7 @@ async function checkReplicable(
   { name }: PublicationSpec,
   tolerated: readonly TableWithoutIdentity[],
 ): Promise<void> {
-  const query = await unprivilegedQuery(client);
+  const reader = await OwnerReader.of(client);
   const isChecked = (table: string) => tolerated.every((each) => each.table !== table);
   const rows = (await client.query(replicaIdentityQuery, [name])).rows.filter(({ table }) => isChecked(table));
   // PostgreSQL checks the replica identity when a statement starts, even under EXPLAIN.
@@ -219,11 +219,11 @@ async function checkReplicable(
     (partitioned ? (partitions ?? []) : [table])
       .filter(isChecked)
       .flatMap((each: string) => [
-        ...(pubupdate ? [`explain update only ${each} set ${assignment} where false`] : []),
-        ...(pubdelete ? [`explain delete from only ${each} where false`] : []),
+        ...(pubupdate ? [{ table: each, query: `explain update only ${each} set ${assignment} where false` }] : []),
+        ...(pubdelete ? [{ table: each, query: `explain delete from only ${each} where false` }] : []),
       ]),
   );
-  await runAllUnprivileged(client, writes);
+  await reader.readAll(writes);
   for (const row of rows) {
     const { table, partitioned, pubupdate, pubdelete, hasKey, unsentIdentity, unsentRequired, comparedTypes } = row;
     const needsIdentity = pubupdate || pubdelete;
@@ -231,7 +231,7 @@ async function checkReplicable(
       throw new UserError(`table ${table} has no primary key, so updates of its future partitions would fail
   HINT: ${addKeyHint}`);
     }
-    if (needsIdentity && !hasKey) for (const type of comparedTypes ?? []) await checkComparable(query, table, type);
+    if (needsIdentity && !hasKey) for (const type of comparedTypes ?? []) await checkComparable(reader, table, type);
     if (needsIdentity && unsentIdentity) {
       throw new UserError(`table ${table} has an unpublished column in its replica identity: ${unsentIdentity}
   HINT: Publish the column; if it is generated, give the table a key or replica identity without it.`);
@@ -244,8 +244,8 @@ async function checkReplicable(
 }
 
 /** Without a key, a subscriber looks up a row by comparing all columns, with the same equality operators that DISTINCT uses. */
-async function checkComparable(query: UnprivilegedQuery, table: string, type: string): Promise<void> {
-  await query(`select distinct null::${type} where false`).catch((error) => {
+async function checkComparable(reader: OwnerReader, table: string, type: string): Promise<void> {
+  await reader.read(table, `select distinct null::${type} where false`).catch((error) => {
     if (!(error instanceof pg.DatabaseError)) throw error;
     throw new UserError(`table ${table} has no key, and subscribers can't compare its rows: ${error.message}
   HINT: ${addKeyHint}`);

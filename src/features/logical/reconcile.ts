@@ -1,4 +1,5 @@
 import type { Client } from "pg";
+import { repairRoles } from "../../cluster/repairRoles.ts";
 import type { Container } from "../../docker/container.ts";
 import type { ClusterPlan } from "../../model/clusterPlan.ts";
 import type { Connections } from "../../postgres/connections.ts";
@@ -8,7 +9,7 @@ import { say } from "../../util/progress.ts";
 import { UserError } from "../../util/userError.ts";
 import { seedFromBaseBackup, subscribeAfterBaseBackup } from "./baseBackup.ts";
 import { dryRunChanges } from "./dryRun.ts";
-import { installLogicalSchema } from "./install.ts";
+import { installLogicalSchema, subscriberRole } from "./install.ts";
 import type { LogicalSpec } from "./keys.ts";
 import { findOversizedRow } from "./largeRows.ts";
 import {
@@ -19,11 +20,11 @@ import {
 } from "./publications.ts";
 import {
   applyFile,
+  finishFiles,
   groupIntoTransactions,
   isSameFile,
   readOwnerContext,
   readSchemaFiles,
-  runDeferredTriggers,
   type SchemaFile,
 } from "./schemaFiles.ts";
 import { onPrimary, publicationsOf, type Subscriber, subscribersOf, subscriptionName } from "./subscriber.ts";
@@ -76,7 +77,7 @@ async function reconcile(plan: ClusterPlan, spec: LogicalSpec, connections: Conn
     const apply = async (batch: readonly SchemaFile[]) => {
       say(`${spec.publisher}: applying ${batch.map(({ path }) => path).join(", ")}`);
       for (const file of batch) await withStackKey(stackKeyOf(files, file), () => applyFile(client, author, file));
-      await withStackKey("schema", () => runDeferredTriggers(client, author));
+      await withStackKey("schema", () => finishFiles(client, author));
     };
     if (added.length === files.length && files.length > 0 && !files.some(({ addsEnumValue }) => addsEnumValue)) {
       // No client uses the schema yet, so files and publications are applied in one transaction: all or nothing.
@@ -92,7 +93,7 @@ async function reconcile(plan: ClusterPlan, spec: LogicalSpec, connections: Conn
           if (commits) await dryRun.query("set constraints all immediate");
           for (const file of batch)
             await withStackKey(stackKeyOf(files, file), () => applyFile(dryRun, author, file, { dryRun: true }));
-          if (commits) await dryRun.query("commit and chain");
+          if (commits) await finishFiles(dryRun, author).then(() => dryRun.query("commit and chain"));
         }
         await reconcilePublications(dryRun, spec, tolerated);
       });
@@ -110,6 +111,12 @@ async function reconcile(plan: ClusterPlan, spec: LogicalSpec, connections: Conn
         );
       await withSubscriber(seedFromBaseBackup);
       await withSubscriber(async (subscriber) => {
+        // A base backup has the publisher's roles.
+        await repairRoles(
+          subscriber.local.client,
+          [subscriberRole(plan.owner, false)],
+          async (_, work) => void (await work()),
+        );
         await installLogicalSchema(subscriber.local.client, plan.owner);
         await subscribeAfterBaseBackup(subscriber);
         await reconcileSubscriber(subscriber);

@@ -9,7 +9,8 @@ create or replace view postgres_cluster.published as
 grant select on postgres_cluster.published to OWNER;
 
 -- Whether a row filter uses a column outside this index. Ignores tables with a column list, for which `full` would not work either.
-create or replace function postgres_cluster.filters_beyond(target regclass, identity regclass) returns bool language sql set search_path = '' as $$
+create or replace function postgres_cluster.filters_beyond(target regclass, identity regclass) returns bool
+  language sql set search_path = pg_catalog, pg_temp as $$
   select exists (select from pg_publication_rel r join pg_publication p on p.oid = prpubid
                    join pg_depend on classid = r.tableoid and objid = r.oid join pg_attribute on attrelid = refobjid and attnum = refobjsubid
                   where (pubupdate or pubdelete) and prattrs is null and (prrelid = target or prrelid in (select relid from pg_partition_ancestors(target)))
@@ -18,29 +19,38 @@ create or replace function postgres_cluster.filters_beyond(target regclass, iden
 $$;
 
 -- Whether a type has an equality operator. A subscriber looks up rows without a key by the operator that DISTINCT uses, also inside
--- domains, arrays and composite types. Planning can run a function of the type's owner, so this does not run as a superuser.
-create or replace function postgres_cluster.can_be_compared(type oid) returns bool language plpgsql security definer set search_path = '' as $$
+-- domains, arrays and composite types. Only base types are tried, because planning a domain runs the functions in its checks.
+create or replace function postgres_cluster.can_be_compared(type oid) returns bool
+  language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare described pg_type := (select t from pg_type t where oid = type);
 begin
-  execute format('select distinct null::%s where false', format_type(type, null));
+  if described.typtype = 'd' then return postgres_cluster.can_be_compared(described.typbasetype); end if;
+  if described.typinput = 'array_in'::regproc then return postgres_cluster.can_be_compared(described.typelem); end if;
+  if described.typtype = 'c' then
+    return true = all(array(select postgres_cluster.can_be_compared(atttypid) from pg_attribute
+                             where attrelid = described.typrelid and attnum > 0 and not attisdropped));
+  end if;
+  if described.typtype = 'b' then execute format('select distinct null::%s where false', format_type(type, null)); end if;
   return true;
 exception when undefined_function then return false;
 end $$;
-alter function postgres_cluster.can_be_compared owner to subscriber;
-revoke execute on function postgres_cluster.can_be_compared from public;
 
 -- The index of the primary key. A deferrable key cannot be a replica identity, and is ignored.
-create or replace function postgres_cluster.primary_key(target regclass) returns regclass language sql stable set search_path = '' as $$
+create or replace function postgres_cluster.primary_key(target regclass) returns regclass
+  language sql stable set search_path = pg_catalog, pg_temp as $$
   select indexrelid from pg_index where indrelid = target and indisprimary and indimmediate
 $$;
 
-create or replace function postgres_cluster.key_columns(target regclass) returns name[] language sql set search_path = '' as $$
+create or replace function postgres_cluster.key_columns(target regclass) returns name[]
+  language sql set search_path = pg_catalog, pg_temp as $$
   select array_agg(attname order by attname) from pg_index join pg_attribute on attrelid = indrelid and attnum = any(indkey[:indnkeyatts - 1])
    where indexrelid = (select coalesce(pg_get_replica_identity_index(target), postgres_cluster.primary_key(target)))
 $$;
 
 -- Describes the column that keeps a subscriber from looking up a row by the index `key` or, if that is null, by all values. Null if none
 -- does.
-create or replace function postgres_cluster.lookup_obstacle(target regclass, key regclass) returns text language sql set search_path = '' as $$
+create or replace function postgres_cluster.lookup_obstacle(target regclass, key regclass) returns text
+  language sql set search_path = pg_catalog, pg_temp as $$
   select case when key is null then format('it has no primary key, and its column %I of type %s has no equality operator', attname, format_type(atttypid, null))
               else format('its key includes the generated column %I, which is not replicated', attname) end
     from pg_attribute
@@ -51,14 +61,15 @@ create or replace function postgres_cluster.lookup_obstacle(target regclass, key
 $$;
 
 -- Why updates and deletes of a published table fail. Null if they work.
-create or replace function postgres_cluster.why_unidentified(target regclass) returns text language sql set search_path = '' as $$
+create or replace function postgres_cluster.why_unidentified(target regclass) returns text
+  language sql set search_path = pg_catalog, pg_temp as $$
   select coalesce(postgres_cluster.lookup_obstacle(oid, postgres_cluster.primary_key(oid)),
                   case when relreplident = 'n' and relkind = 'r' then 'its replica identity is `nothing`' end)
     from pg_class where oid = target and pg_get_replica_identity_index(oid) is null
 $$;
 
-create or replace function postgres_cluster.identify_rows(target regclass) returns void language plpgsql security definer
-  set search_path = '' as $$
+create or replace function postgres_cluster.identify_rows(target regclass) returns void language plpgsql
+  set search_path = pg_catalog, pg_temp as $$
 declare
   present pg_class := (select c from pg_class c where oid = target);
   key regclass := pg_get_replica_identity_index(target);
@@ -107,7 +118,7 @@ begin
 end $$;
 
 -- Rechecks all tables, after DDL that can affect any of them: a changed type, or a cascading drop.
-create or replace function postgres_cluster.identify_all_rows() returns void language plpgsql set search_path = '' as $$
+create or replace function postgres_cluster.identify_all_rows() returns void language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   perform postgres_cluster.identify_rows(c.oid) from pg_class c
     where case when c.oid < 16384 or relkind not in ('r', 'p') or relpersistence <> 'p' then false
@@ -116,7 +127,8 @@ begin
 end $$;
 
 -- Makes a newly added primary key the replica identity, in place of `full` or `nothing`.
-create or replace function postgres_cluster.use_new_key(target regclass) returns void language plpgsql security definer set search_path = '' as $$
+create or replace function postgres_cluster.use_new_key(target regclass) returns void
+  language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   if exists (select from pg_class c join pg_index i on indexrelid = postgres_cluster.primary_key(c.oid)
               where c.oid = target and relreplident in ('f', 'n') and age(i.xmin) <= age(pg_current_xact_id()::xid))
@@ -125,5 +137,3 @@ begin
   end if;
 end $$;
 
-revoke execute on function postgres_cluster.identify_rows, postgres_cluster.use_new_key from public;
-grant execute on function postgres_cluster.identify_rows, postgres_cluster.use_new_key to OWNER;

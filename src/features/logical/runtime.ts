@@ -1,5 +1,5 @@
 import type { Client } from "pg";
-import { repairRoles } from "../../cluster/repairRoles.ts";
+import { grantConnect, repairRoles } from "../../cluster/repairRoles.ts";
 import type { RuntimeFeature } from "../../cluster/runtimeFeature.ts";
 import type { Container } from "../../docker/container.ts";
 import type { ClusterPlan } from "../../model/clusterPlan.ts";
@@ -147,8 +147,12 @@ export const logical: RuntimeFeature = {
   examine: examineSubscriptions,
   async reconcile({ plan, scope, withClient }, repair) {
     // The new nodes of an upgrade get their roles from the old ones.
-    if (plan.logical && !scope.replicatesFrom)
-      await withClient((client) => repairRoles(client, [subscriberRole(plan.owner)], repair));
+    if (!plan.logical || scope.replicatesFrom) return;
+    const isPublisher = scope.name === plan.logical.publisher;
+    await withClient(async (client) => {
+      await repairRoles(client, [subscriberRole(plan.owner, isPublisher)], repair);
+      if (isPublisher) await grantConnect(client, ["subscriber"], [plan.database], repair, { byName: true });
+    });
   },
   probe: replicationProbe as RuntimeFeature["probe"] & {},
 };

@@ -1,9 +1,11 @@
-import pg, { type Client } from "pg";
-import { timeLimits } from "../../docker/timeLimits.ts";
+import type { Client } from "pg";
+import type { Container } from "../../docker/container.ts";
+import type { ArchiveEntry } from "../../replication/archive.ts";
+import { dumpDefinitions } from "../../replication/archive.ts";
 import { inTransaction, maxLockWaitMs, withLockRetry } from "../../replication/lockWaits.ts";
+import { restoreSchema } from "../../replication/restoreSchema.ts";
 import { createMissingRoles } from "../../replication/subscription.ts";
 import { UserError } from "../../util/userError.ts";
-import { runAs } from "./privileges.ts";
 import { publisherConninfo, type Subscriber } from "./subscriber.ts";
 
 /** Copies the publisher's current schema to a new subscriber, in one transaction. */
@@ -17,9 +19,18 @@ export async function copySchema({ plan, container, node, local, publisher }: Su
 Save the data that you need. Then recreate the node: ${container.dockerCommand("rm -f")}; ${container.dockerCommand("volume rm")}-data; and run \`up\`.`);
   }
   await createMissingRoles(local.client, await listRoles(publisher.client));
-  await container
-    .withTimeLimit(timeLimits.maintenance)
-    .run(["bash", "-c", copySchemaScript, "copy", publisherConninfo(plan), plan.database, id]);
+  const { entries, queue } = await readSchemaAndQueue(publisher.client, container, publisherConninfo(plan));
+  await inTransaction(local, async () => {
+    await restoreSchema({ source: publisher.client, target: local.client, entries, keepsTablespaces: true });
+    // The queued statements are part of the schema already, so they are stored but not run.
+    await local.client.query("set local postgres_cluster.running = on");
+    await local.client.query(
+      `insert into postgres_cluster.statements overriding system value
+         select * from json_populate_recordset(null::postgres_cluster.statements, $1)`,
+      [queue],
+    );
+    await local.client.query("insert into postgres_cluster.origin values ($1)", [id]);
+  });
   local.say(`${node}: copied the publisher's schema`);
 }
 
@@ -38,55 +49,48 @@ export async function reassignToOwner({ plan, local, publisher }: Subscriber): P
 }
 
 export async function listRoles(client: Client): Promise<readonly string[]> {
-  const { rows } = await client.query("select rolname as name from pg_roles where rolname !~ '^pg_'");
+  const { rows } = await client.query(
+    "select rolname as name from pg_roles where rolname !~ '^(pg|postgres_cluster)_'",
+  );
   return rows.map(({ name }) => name);
 }
 
-export const enterTempDir = `cd "$(mktemp -d)"
-trap 'rm -rf "$PWD"' EXIT`;
+/** Reads both from one snapshot, because the application may migrate at any time. */
+async function readSchemaAndQueue(publisher: Client, container: Container, conninfo: string) {
+  await publisher.query("begin isolation level repeatable read");
+  try {
+    const { rows } = await publisher.query(
+      "select pg_export_snapshot() as snapshot, (select json_agg(s)::text from postgres_cluster.statements s) as queue",
+    );
+    const [{ snapshot, queue }] = rows;
+    return { entries: await dumpSchema(container, conninfo, [`--snapshot=${snapshot}`]), queue };
+  } finally {
+    await publisher.query("rollback");
+  }
+}
 
 /**
- * A bash script that prints the application's schema in database `$1` as SQL, as of `$SNAPSHOT` if that is set. Omits the disabled state of
- * foreign key triggers on partitions: their names contain OIDs, and exist on no other server.
+ * Dumps the application's schema with the pg_dump of `container`. Omits the disabled state of foreign key triggers on partitions: their
+ * names contain OIDs, and exist on no other server.
  */
-export const dumpSchemaScript = `pg_dump -d "$1" \${SNAPSHOT:+"--snapshot=$SNAPSHOT"} -Fc --schema-only --exclude-schema='postgres_cluster|postgres_cluster_upgrade' --no-publications --no-subscriptions -f schema
-pg_restore --list schema > all
-grep -Ev ' EVENT TRIGGER | TRIGGER .* (postgres_cluster_truncate|RI_ConstraintTrigger_[ac]_[0-9]+) ' all > list
-pg_restore --use-list=list -f - schema`;
-
-/**
- * Copies the schema and the DDL queue. The queued statements are already part of the schema, so they are stored but not run. Both are read
- * from one snapshot, because the application may migrate at any time.
- */
-const copySchemaScript = `set -euo pipefail
-export PGOPTIONS="-c search_path=" SOURCE="$1"
-${enterTempDir}
-cat > dump <<'DUMP'
-set -euo pipefail
-${dumpSchemaScript}
-DUMP
-psql -XAtq -v ON_ERROR_STOP=1 -d "$1" <<'PSQL'
-begin isolation level repeatable read;
-select pg_export_snapshot() as snapshot \\gset
-\\setenv SNAPSHOT :snapshot
-\\copy postgres_cluster.statements to statements
-\\! bash dump "$SOURCE" > unfinished && mv unfinished schema.sql
-PSQL
-{
-  echo "set postgres_cluster.running = 'on';" # do not queue this DDL again
-  cat schema.sql
-  echo 'reset all;'
-  echo 'alter table postgres_cluster.statements disable trigger run;'
-  echo '\\copy postgres_cluster.statements from statements'
-  echo 'alter table postgres_cluster.statements enable always trigger run;'
-  echo "insert into postgres_cluster.origin values ('$3');"
-} > all.sql
-PGOPTIONS="$PGOPTIONS -c event_triggers=off" psql -X -q -1 -v ON_ERROR_STOP=1 -d "$2" -f all.sql > /dev/null`;
+export async function dumpSchema(
+  container: Container,
+  conninfo: string,
+  options: readonly string[] = [],
+): Promise<ArchiveEntry[]> {
+  const own = ["--exclude-schema=postgres_cluster|postgres_cluster_upgrade", "--no-publications", "--no-subscriptions"];
+  const entries = await dumpDefinitions(container, ["-d", conninfo, "--schema-only", ...own, ...options]);
+  const isOmitted = ({ type, name }: ArchiveEntry) =>
+    type === "TRIGGER"
+      ? / (postgres_cluster_truncate|RI_ConstraintTrigger_[ac]_\d+)$/.test(name)
+      : type === "EVENT TRIGGER" || (type === "COMMENT" && name.startsWith("EVENT TRIGGER "));
+  return entries.filter((entry) => !isOmitted(entry));
+}
 
 /**
  * Replays DDL that was queued while the subscriber had no slot. Its stale rows could block that DDL, so they are removed for a new copy.
  */
-export async function replayMissedDdl({ plan, local, publisher }: Subscriber): Promise<void> {
+export async function replayMissedDdl({ local, publisher }: Subscriber): Promise<void> {
   const known = await local.client.query("select id from postgres_cluster.statements");
   const { rows } = await publisher.client.query(
     "select to_jsonb(s)::text as row from postgres_cluster.statements s where id <> all($1) order by id",
@@ -97,13 +101,10 @@ export async function replayMissedDdl({ plan, local, publisher }: Subscriber): P
     from postgres_cluster.copies join pg_class on oid = relation having count(*) > 0`);
   for (const { row } of rows) {
     // One transaction per statement, in order: a new enum value cannot be used until it is committed.
-    await inTransaction(local, () =>
-      runAs(
-        local.client,
-        plan.owner,
-        `insert into postgres_cluster.statements overriding system value
-          select * from jsonb_populate_record(null::postgres_cluster.statements, ${pg.escapeLiteral(row)})`,
-      ),
+    await local.client.query(
+      `insert into postgres_cluster.statements overriding system value
+         select * from jsonb_populate_record(null::postgres_cluster.statements, $1)`,
+      [row],
     );
   }
 }

@@ -3,9 +3,9 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Node, RawStmt } from "libpg-query";
 import pg, { type Client } from "pg";
+import { runAs } from "../../postgres/asOwner.ts";
 import { ifFileExists } from "../../util/project.ts";
 import { UserError } from "../../util/userError.ts";
-import { runAs } from "./privileges.ts";
 
 function readSchemaFile(path: string, index: number): string {
   const text = ifFileExists(() => readFileSync(join("configs", path), "utf8"));
@@ -140,7 +140,7 @@ export async function applyFile(
     for (const { changesRows, sql } of parts) {
       if (changesRows && dryRun) await ignoringConstraintErrors(client, () => run(sql));
       else await run(changesRows ? sql : enqueue(sql));
-      if (!changesRows) await run(replicateDefaultsSql);
+      if (!changesRows) await client.query(replicateDefaultsSql);
     }
     // This file's settings must not leak into the next file or a subscriber's apply worker.
     await run(enqueue("reset all"));
@@ -153,22 +153,42 @@ const replicateDefaultsSql = `insert into postgres_cluster.statements (sql)
     from (select distinct attrelid from pg_attribute where atthasmissing) t, postgres_cluster.computed_values(attrelid)
    where value is not null`;
 
-/** Fires deferred triggers as the owner. At commit they would run as the superuser. */
-export async function runDeferredTriggers(client: Client, context: OwnerContext): Promise<void> {
+/** Must precede the commit, which would otherwise run the files' deferred triggers and held cursors as the superuser. */
+export async function finishFiles(client: Client, context: OwnerContext): Promise<void> {
   await asOwner(client, context, (run) => run("set constraints all immediate"));
+  await runAs(client, context.owner, "set constraints all immediate"); // here, a trigger cannot defer another
+  await client.query("close all; discard temp");
 }
 
-/** Runs statements as in a session of the owner: with the owner's privileges and search_path, and with event triggers enabled. */
+/**
+ * Runs statements as in a session of the owner: with its rights and its search_path, and with event triggers. Unlike `runAs`, this allows
+ * temporary tables and deferred constraints. The function is created each time, because a statement may have altered it.
+ */
 async function asOwner(
   client: Client,
   { owner, searchPath }: OwnerContext,
   work: (run: (statement: string) => Promise<void>) => Promise<void>,
 ): Promise<void> {
-  await client.query("select set_config('search_path', $1, true), set_config('event_triggers', 'on', true)", [
-    searchPath,
-  ]);
-  await work((statement) => runAs(client, owner, statement));
-  await client.query("set local search_path = ''; set local event_triggers = off");
+  const signature = "pg_temp.run_statement(statement text, path text)";
+  let path = searchPath;
+  await work(async (statement) => {
+    await client.query(`create or replace function ${signature} returns text
+        language plpgsql security definer set search_path = pg_catalog, pg_temp as $$ begin
+          perform set_config('search_path', path, true);
+          execute statement;
+          path := pg_catalog.current_setting('search_path');
+          reset search_path;
+          reset client_encoding;
+          return path;
+        end $$;
+      alter function ${signature} owner to ${pg.escapeIdentifier(owner)};
+      set local event_triggers = on`);
+    ({ path } = (
+      await client.query("select pg_temp.run_statement($1::text, $2::text) as path", [statement, path])
+    ).rows[0]);
+    await client.query("reset event_triggers");
+  });
+  await client.query("reset all");
 }
 
 async function ignoringConstraintErrors(client: Client, work: () => Promise<void>): Promise<void> {

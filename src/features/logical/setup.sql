@@ -1,9 +1,7 @@
 -- The objects that mode logical installs in the application's database on every node. OWNER is replaced by the database owner.
 
--- The superuser runs code in this schema, and so must own it.
-create schema if not exists postgres_cluster;
-alter schema postgres_cluster owner to current_user;
-grant usage on schema postgres_cluster to OWNER;
+-- Event triggers call functions of this schema as whichever role runs DDL.
+grant usage on schema postgres_cluster to public;
 
 -- The DDL queue. Each statement runs when its row is inserted, so a subscriber runs it at exactly the same position in the change stream as
 -- the publisher did.
@@ -19,60 +17,109 @@ alter table postgres_cluster.statements add column if not exists settings jsonb;
 alter table postgres_cluster.statements owner to current_user;
 grant select, insert on postgres_cluster.statements to OWNER;
 
--- A role that may write to all tables (pg_write_all_data) must not be able to run statements as the owner.
-create or replace function postgres_cluster.refuse_others() returns trigger language plpgsql set search_path = '' as $$
-begin
-  if not pg_has_role(current_user, 'OWNER'::regrole, 'member') then
-    raise insufficient_privilege using message = 'only the database''s owner may send statements';
-  end if;
-  return new;
-end $$;
-create or replace trigger others before insert on postgres_cluster.statements
-  for each row execute function postgres_cluster.refuse_others();
-alter table postgres_cluster.statements enable always trigger others;
+-- Whether a queued statement is one of ours that needs a superuser: a call of one of these functions, with nothing but literals.
+create or replace function postgres_cluster.is_step(sql text) returns bool language sql immutable set search_path = pg_catalog, pg_temp as $$
+  select sql ~ format('^select postgres_cluster[.](make_roles|follow|forget_rows|empty_partition|set_value)[(]%s(, %1$s)*[)]$',
+                      $literal$(('[^']*')+|E('([^'\\]|\\\\)*')+)$literal$)
+$$;
 
-create or replace function postgres_cluster.run_statement() returns trigger language plpgsql security definer as $$
-declare before jsonb;
+create or replace function postgres_cluster.run_step(sql text) returns void
+  language plpgsql security definer set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 begin
-  -- Skip known statements: a new subscriber copies the whole schema, and then streams from a slot that is slightly older.
-  if exists (select from postgres_cluster.statements where id = new.id) then return null; end if;
+  if not (pg_has_role(session_user, 'subscriber', 'usage') and postgres_cluster.is_step(sql)) then
+    raise insufficient_privilege using message = 'only replication may run this statement';
+  end if;
+  begin
+    execute sql;
+  exception when syntax_error_or_access_rule_violation or invalid_schema_name then -- the statement that created its table was skipped
+    raise warning 'left out: % (%)', sqlerrm, sql;
+  end;
+end $$;
+revoke execute on function postgres_cluster.run_step from public;
+grant execute on function postgres_cluster.run_step to subscriber;
+
+-- A new subscriber copies the whole schema, and then streams from a slot that is slightly older.
+create or replace function postgres_cluster.is_known(queued postgres_cluster.statements) returns bool
+  language sql set search_path = pg_catalog, pg_temp as $$
+  select exists (select from postgres_cluster.statements where id = queued.id)
+$$;
+
+-- Decides as whom a queued statement runs: a step as the superuser, any other as the database owner. Returns whether the caller, which is
+-- then no superuser, still has to replay the statement.
+create or replace function postgres_cluster.dispatch(queued postgres_cluster.statements) returns bool
+  language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare is_step bool := postgres_cluster.is_step(queued.sql);
+begin
+  if is_step and not pg_has_role('subscriber', 'usage') then
+    raise insufficient_privilege using message = 'only replication may queue this statement';
+  end if;
   -- The statement was captured by a trigger on this node, so it has run already.
-  if current_setting('postgres_cluster.running', true) = 'on' then return new; end if;
+  if current_setting('postgres_cluster.running', true) = 'on' then return false; end if;
   -- A major upgrade replicates both this row and the statement's effect, except for `set_value`, which fires no event trigger.
-  if session_user = 'postgres_cluster_upgrade' and not starts_with(new.sql, 'select postgres_cluster.set_value(') then return new; end if;
+  if session_user = 'postgres_cluster_upgrade' and not (is_step and starts_with(queued.sql, 'select postgres_cluster.set_value(')) then
+    return false;
+  end if;
   -- Keep clients from queueing for long behind an apply worker that waits for a lock. The worker retries.
   if current_setting('session_replication_role') = 'replica' then perform set_config('lock_timeout', '1s', true); end if;
+  if is_step then
+    perform postgres_cluster.run_step(queued.sql);
+  elsif pg_has_role('postgres', 'usage') then
+    perform postgres_cluster.run_as('OWNER', array[format('select postgres_cluster.replay(%L)', queued)]);
+  else
+    return true;
+  end if;
+  return false;
+end $$;
+
+-- Has no search_path of its own, so that a schema file's `set local` lasts. A superuser runs this function too: every name is qualified.
+create or replace function postgres_cluster.run_statement() returns trigger language plpgsql as $$
+begin
+  if postgres_cluster.is_known(new) then return null; end if;
+  if postgres_cluster.dispatch(new) then perform postgres_cluster.replay(new); end if;
+  return new;
+end $$;
+
+-- Runs a queued statement as the database owner. Never called as a superuser.
+create or replace function postgres_cluster.replay(queued postgres_cluster.statements) returns void language plpgsql as $$
+declare
+  caller text := current_setting('role');
+  switches bool := current_user <> pg_get_userbyid('OWNER'::regrole);
+  before jsonb;
+begin
+  if switches then set local role OWNER; end if;
   perform set_config('postgres_cluster.running', 'on', true);
-  perform set_config('search_path', new.search_path, true);
-  if new.settings is null then
+  perform set_config('search_path', queued.search_path, true);
+  if queued.settings is null then
     begin
-      execute new.sql;
+      execute queued.sql;
     exception when integrity_constraint_violation then
       if current_setting('session_replication_role') <> 'replica' then raise; end if;
-      perform postgres_cluster.repeat(statement) from postgres_cluster.split(new.sql); -- one by one, so that a subscriber can skip one
+      perform postgres_cluster.repeat(statement) from postgres_cluster.split(queued.sql); -- one by one, so that a subscriber can skip one
     end;
   else
-    before := (select jsonb_object_agg(key, current_setting(key)) from jsonb_object_keys(new.settings) key);
-    perform set_config(key, value, true) from jsonb_each_text(new.settings);
-    perform postgres_cluster.repeat(new.sql);
+    before := (select jsonb_object_agg(key, current_setting(key)) from jsonb_object_keys(queued.settings) key);
+    perform set_config(key, value, true) from jsonb_each_text(queued.settings);
+    perform postgres_cluster.repeat(queued.sql);
     perform set_config(key, value, true) from jsonb_each_text(before);
   end if;
-  if current_setting('session_replication_role') = 'replica' and new.sql ~* '\m(function|check|generated|expression)\M' then
-    perform postgres_cluster.pin_search_paths(new.search_path);
+  if current_setting('session_replication_role') = 'replica' and queued.sql ~* '\m(function|check|generated|expression)\M' then
+    perform postgres_cluster.pin_search_paths(queued.search_path);
   end if;
   perform set_config('postgres_cluster.running', '', true);
-  return new;
+  if switches then perform set_config('role', caller, true); end if;
 end $$;
 
 -- Subscriber: replication workers have an empty search_path, so a function called by a check constraint or generated column could not
 -- resolve unqualified names. Sets the search_path of such functions to `path`, their own schema and `public`.
-create or replace function postgres_cluster.pin_search_paths(path text) returns void language plpgsql set search_path = '' as $$
+create or replace function postgres_cluster.pin_search_paths(path text) returns void
+  language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare called record;
 begin
   for called in
     select distinct p.oid::regprocedure::text as name, concat_ws(', ', nullif(path, ''), pronamespace::regnamespace, 'public') as path
       from pg_depend d join pg_proc p on p.oid = refobjid join pg_language l on l.oid = prolang
      where refclassid = 'pg_proc'::regclass and lanname in ('sql', 'plpgsql') and prosqlbody is null and pg_has_role(proowner, 'usage')
+       and (not prosecdef or proowner = 'OWNER'::regrole)
        and (classid = 'pg_constraint'::regclass or classid = 'pg_attrdef'::regclass and exists (
               select from pg_attrdef a join pg_attribute on attrelid = adrelid and attnum = adnum where a.oid = objid and attgenerated <> ''))
        and not exists (select from unnest(proconfig) setting where starts_with(setting, 'search_path='))
@@ -80,7 +127,7 @@ begin
   loop
     perform set_config('search_path', called.path, true);
     execute pg_catalog.format('alter function %s set search_path from current', called.name);
-    perform pg_catalog.set_config('search_path', '', true);
+    perform pg_catalog.set_config('search_path', 'pg_catalog, pg_temp', true);
   end loop;
 end $$;
 
@@ -128,7 +175,6 @@ begin
   end if;
   return true;
 end $$;
-alter function postgres_cluster.run_statement owner to OWNER;
 create or replace trigger run before insert on postgres_cluster.statements
   for each row execute function postgres_cluster.run_statement();
 alter table postgres_cluster.statements enable always trigger run;
@@ -145,7 +191,6 @@ create table if not exists postgres_cluster.published_schemas (publication name 
 
 -- Publisher: new tables whose DDL could not be replicated. They stay unpublished until `up` creates them on the subscribers.
 create table if not exists postgres_cluster.unsent (relation oid not null);
-grant insert on postgres_cluster.unsent to OWNER;
 
 -- Subscriber: the system identifier of the publisher that the schema was copied from. `position` is the LSN at which its base backup ends;
 -- it is set only between seeding and subscribing.
@@ -158,13 +203,16 @@ create table if not exists postgres_cluster.copies (
   definition jsonb not null
 );
 
+select postgres_cluster.guard_tables(pg_get_userbyid('OWNER'::regrole));
+
 -- The owner must be able to dump the whole database.
 grant select on all tables in schema postgres_cluster to OWNER;
 grant select on all sequences in schema postgres_cluster to OWNER;
 
 -- Subscriber: empties tables and restarts their table synchronization, by resetting their state in pg_subscription_rel. The apply worker
 -- caches that state, so it is restarted while the tables are locked. Other tables keep replicating.
-create or replace function postgres_cluster.copy_again(variadic tables text[]) returns void language plpgsql set search_path = '' as $$
+create or replace function postgres_cluster.copy_again(variadic tables text[]) returns void
+  language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   target text;
   silence text;
@@ -198,10 +246,10 @@ begin
    where srrelid = any(tables::regclass[]);
   perform pg_terminate_backend(pid) from pg_stat_subscription where worker_type = 'apply';
 end $$;
-revoke execute on function postgres_cluster.copy_again from public;
 
 -- Subscriber: before `schemas` are dropped, moves local tables (those not in `theirs`, the publisher's list) to a new schema.
-create or replace function postgres_cluster.keep_tables(schemas name[], theirs text[]) returns void language plpgsql set search_path = '' as $$
+create or replace function postgres_cluster.keep_tables(schemas name[], theirs text[]) returns void
+  language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   moment timestamptz := clock_timestamp();
   own record;
@@ -220,7 +268,7 @@ end $$;
 -- Subscriber: a replicated TRUNCATE fails while a table outside of it references the truncated one. Drops such foreign keys, of local
 -- tables and of `referring`. Both arguments are unqualified, as in PostgreSQL's error. Returns the statements that recreate the keys.
 create or replace function postgres_cluster.allow_truncate(truncated name, referring name) returns table (dropped text)
-  language plpgsql set search_path = '' as $$
+  language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare key record;
 begin
   for key in
@@ -231,7 +279,8 @@ begin
        and (exists (select from pg_class where relname = referring and conrelid in (oid, pg_partition_root(oid)))
             or coalesce(pg_partition_root(conrelid), conrelid) not in (select c.relation from postgres_cluster.copies c))
   loop
-    execute format('alter table %s drop constraint %I', key.relation, key.conname);
+    perform postgres_cluster.run_as(relowner, array[format('alter table %s drop constraint %I', key.relation, key.conname)])
+       from pg_class where oid = key.relation;
     dropped := format('alter table %s add constraint %I %s', key.relation, key.conname, key.definition);
     return next;
   end loop;
@@ -242,13 +291,9 @@ begin
     (select string_agg(format('select postgres_cluster.copy_again(%L)', relation), ' or ')
        from postgres_cluster.copies join pg_class on oid = relation where relname = truncated));
 end $$;
-revoke execute on function postgres_cluster.allow_truncate from public;
 
--- Deletes rows as the role `subscriber`: the table owner's code (triggers, index functions) must not run as a superuser.
-create or replace function postgres_cluster.delete_from(rows text) returns void language plpgsql security definer as $$
-begin
-  execute 'delete from ' || rows;
-  set constraints all immediate;
-end $$;
-alter function postgres_cluster.delete_from owner to subscriber;
-revoke execute on function postgres_cluster.delete_from from public;
+-- Deletes rows with the rights of their table's owner. `rows`: a table, and optionally a WHERE clause.
+create or replace function postgres_cluster.delete_from(rows text) returns void language sql set search_path = pg_catalog, pg_temp as $$
+  select postgres_cluster.write_as_owner(substring(rows, '(?i)^ *(?:only +)?((?:"[^"]*"|[^[:space:]"])+)')::regclass,
+                                         array['set constraints all immediate', 'delete from ' || rows])
+$$;

@@ -28,6 +28,7 @@ export async function reconcileSubscriber(subscriber: Subscriber): Promise<void>
   const { plan, node, local, publisher, container } = subscriber;
   await copySchema(subscriber);
   await reassignToOwner(subscriber);
+  await local.client.query(guardCronJobsSql);
   const { searchPath } = await readOwnerContext(publisher.client, plan.owner);
   await local.client.query("select postgres_cluster.pin_search_paths($1)", [searchPath]);
   const name = subscriptionName(node);
@@ -80,6 +81,15 @@ export async function reconcileSubscriber(subscriber: Subscriber): Promise<void>
   await waitForTableSync(subscriber);
   if (dropped.includes(true)) await repairTables(subscriber, await readPublishedTables(subscriber), catchUp);
 }
+
+/** `subscriber` writes all tables and bypasses their policies, so code that it runs could otherwise schedule a superuser's job. */
+const guardCronJobsSql = `do $$ begin
+  if exists (select from pg_extension where extname = 'pg_cron')
+     and not exists (select from pg_trigger where tgrelid = to_regclass('cron.job') and tgname = 'postgres_cluster_guard') then
+    create trigger postgres_cluster_guard before insert or update on cron.job when (current_user = 'subscriber')
+      execute function postgres_cluster.refuse_others();
+    alter table cron.job enable always trigger postgres_cluster_guard;
+  end if; end $$`;
 
 async function hasSubscription(client: Client, name: string): Promise<boolean> {
   return (await client.query("select from pg_subscription where subname = $1", [name])).rowCount === 1;

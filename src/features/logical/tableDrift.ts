@@ -1,12 +1,12 @@
 import pg, { type Client } from "pg";
-import { timeLimits } from "../../docker/timeLimits.ts";
+import { runAs } from "../../postgres/asOwner.ts";
 import { inTransaction, maxLockWaitMs, withLockRetry } from "../../replication/lockWaits.ts";
+import { restoreSchema } from "../../replication/restoreSchema.ts";
 import { createMissingRoles, waitForCatchUp } from "../../replication/subscription.ts";
 import { lookUp } from "../../util/lookUp.ts";
 import { UserError } from "../../util/userError.ts";
 import type { ComparisonTarget } from "./compareRows.ts";
-import { runAs } from "./privileges.ts";
-import { listRoles, reassignToOwner } from "./schemaCopy.ts";
+import { dumpSchema, listRoles, reassignToOwner } from "./schemaCopy.ts";
 import { publisherConninfo, type Subscriber } from "./subscriber.ts";
 import { type PublishedTable, readPublishedTables } from "./tableSync.ts";
 
@@ -193,9 +193,10 @@ export async function repairTables(
     await createMissingRoles(local.client, await listRoles(publisher.client));
     const { rows } = await local.client.query(missingSchemasQuery, [missing]);
     for (const { statement } of rows) await inTransaction(local, () => runAs(local.client, plan.owner, statement));
-    await container
-      .withTimeLimit(timeLimits.maintenance)
-      .run(["bash", "-c", createTablesScript, plan.database, publisherConninfo(plan), ...patterns]);
+    const entries = await dumpSchema(container, publisherConninfo(plan), patterns);
+    await inTransaction(local, () =>
+      restoreSchema({ source: publisher.client, target: local.client, entries, keepsTablespaces: true }),
+    );
     await reassignToOwner(subscriber);
   }
   const repairs = await findPersistent(() => planRepairs(publisher.client, local.client, published), catchUp);
@@ -231,10 +232,3 @@ const withColumnListQuery = `select name as table from unnest($1::text[]) name j
 
 const missingSchemasQuery = `select distinct format('create schema %I', part[1]) as statement from unnest($1::text[]) name, parse_ident(name) part
   where cardinality(part) = 2 and not exists (select from pg_namespace where nspname = part[1])`;
-
-/** Copies table definitions from the publisher, without the internal triggers that no other server can load (see `dumpSchemaScript`). */
-const createTablesScript = `set -euo pipefail
-export PGOPTIONS="-c search_path="
-pg_dump -d "$1" --schema-only --no-publications "\${@:2}" |
-  sed -E '/^ALTER TABLE .* TRIGGER "RI_ConstraintTrigger_[ac]_[0-9]+";$/d' |
-  PGOPTIONS="$PGOPTIONS -c event_triggers=off" psql -X -q -1 -v ON_ERROR_STOP=1 -d "$0" -o /dev/null`;

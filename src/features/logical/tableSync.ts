@@ -1,4 +1,5 @@
 import type { Client } from "pg";
+import { OwnerReader } from "../../postgres/asOwner.ts";
 import {
   type Blocker,
   blockersQuery,
@@ -10,7 +11,6 @@ import {
 import { describeLastWorkerError } from "../../replication/workerErrors.ts";
 import { until } from "../../util/until.ts";
 import { UserError } from "../../util/userError.ts";
-import { unprivilegedQuery } from "./privileges.ts";
 import { ddlPublication } from "./publications.ts";
 import { deleteFromSql, psqlFor } from "./remedies.ts";
 import { type Subscriber, subscriptionName } from "./subscriber.ts";
@@ -133,10 +133,10 @@ export async function prepareTablesForSync(
   { node, container, plan, local }: Subscriber,
   tables: readonly PublishedTable[],
 ): Promise<void> {
-  const query = await unprivilegedQuery(local.client);
+  const reader = await OwnerReader.of(local.client);
   for (const { table } of tables) {
     if (table === ddlQueueTable) continue;
-    const [row] = await query(`select 1 as filled from ${table} limit 1`);
+    const [row] = await reader.read(table, `select 1 as filled from ${table} limit 1`);
     if (row === undefined) continue;
     const wasCopiedQuery = "select from postgres_cluster.copies where relation = $1::regclass";
     if ((await local.client.query(wasCopiedQuery, [table])).rowCount === 0) {

@@ -1,10 +1,10 @@
 -- Replicates TRUNCATE of a single partition. PostgreSQL does not when the table is published via its root, and no event trigger fires, so
--- each partition gets a trigger. OWNER is replaced by the database owner.
+-- each partition gets a trigger.
 
 -- Publisher: adds the trigger to partitions of published tables that lack it. It is marked as internal, so that schema diff tools do not
 -- drop it and pg_dump omits it (the dump would load nowhere else). It is enabled again after `disable trigger all`.
-create or replace function postgres_cluster.watch_partitions() returns void language plpgsql security definer
-  set search_path = '' set event_triggers = off as $$
+create or replace function postgres_cluster.watch_partitions() returns void language plpgsql
+  set search_path = pg_catalog, pg_temp set event_triggers = off as $$
 declare target regclass;
 begin
   for target in
@@ -22,7 +22,8 @@ begin
   end loop;
 end $$;
 
-create or replace function postgres_cluster.send_truncate() returns trigger language plpgsql security definer set search_path = '' as $$
+create or replace function postgres_cluster.send_truncate() returns trigger
+  language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare before text := coalesce(current_setting('postgres_cluster.running', true), '');
 begin
   -- A subscriber that was seeded from a base backup has this trigger too.
@@ -32,15 +33,14 @@ begin
   perform set_config('postgres_cluster.running', before, true);
   return null;
 end $$;
+revoke execute on function postgres_cluster.send_truncate from public;
 
 -- Subscriber: empties a partition. Skipped during table synchronization, when the table may already hold rows from after the TRUNCATE.
-create or replace function postgres_cluster.empty_partition(target text) returns void language plpgsql security definer set search_path = '' as $$
+create or replace function postgres_cluster.empty_partition(target text) returns void
+  language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   if exists (select from pg_partition_ancestors(to_regclass(target)) join postgres_cluster.copies on relation = relid
                join pg_subscription_rel on srrelid = relid where srsubstate = 'r' and definition->'operations' ? 'truncate') then
     perform postgres_cluster.delete_from(target::regclass::text);
   end if;
 end $$;
-
-revoke execute on function postgres_cluster.watch_partitions, postgres_cluster.send_truncate, postgres_cluster.empty_partition from public;
-grant execute on function postgres_cluster.watch_partitions, postgres_cluster.empty_partition to OWNER;

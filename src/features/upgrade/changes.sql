@@ -3,24 +3,10 @@
 -- Correctness does not depend on every statement being replicated: both sides are compared before a cutover.
 -- publish.ts replaces the prefix `upgrade.` with the schema's name, and SHARED, in parentheses, with the query in globalObjects.sql.
 
--- Always empty: its rows exist only in the WAL.
-create table upgrade.statements (sql text not null, role name, settings jsonb);
-alter table upgrade.statements replica identity full;
--- Schema changes that could not be captured on the source or replayed on the target.
-create table upgrade.failures (id uuid primary key default gen_random_uuid(), at timestamptz default clock_timestamp(), what text);
--- Tables without a key, which have `replica identity full` while the upgrade lasts, and their previous replica identity.
-create table upgrade.identified (relation regclass not null, former text not null);
-alter table upgrade.identified replica identity full;
--- Hashes of the lines that pg_dump words differently for a fresh copy. The schema comparison ignores these lines.
-create table upgrade.wordings (hash text primary key);
-
-create publication postgres_cluster_upgrade for table upgrade.failures, upgrade.wordings;
-create publication postgres_cluster_upgrade_statements for table upgrade.statements with (publish = 'insert');
-
 -- The tables that store rows, without pg_repack's transient ones. `can_be_sent`: since version 18, PostgreSQL refuses updates of a
 -- published table whose replica identity has a generated column. `needs_identity`: a declared publication may leave a table without a
 -- replica identity on purpose, so that updates fail instead of stopping the subscribers; such a table is left as it is.
-create view upgrade.tables as
+create or replace view upgrade.tables as
   select c.oid::regclass as relation, relowner::regrole as owner, relreplident as identity, has_key,
          exists (select from pg_publication_rel join pg_publication p on p.oid = prpubid
                   where prrelid = c.oid and pubname = 'postgres_cluster_upgrade') as is_sent,
@@ -37,7 +23,7 @@ create view upgrade.tables as
 
 -- ---- On both sides
 
-create function upgrade.identify(target regclass, as_a_whole bool) returns void language plpgsql as $$
+create or replace function upgrade.identify(target regclass, as_a_whole bool) returns void language plpgsql as $$
 begin
   if as_a_whole then
     insert into upgrade.identified select target, case relreplident when 'n' then 'nothing' else 'default' end from pg_class where oid = target;
@@ -48,7 +34,7 @@ begin
   end if;
 end $$;
 
-create function upgrade.set_sent(target regclass, is_sent bool) returns void language plpgsql as $$
+create or replace function upgrade.set_sent(target regclass, is_sent bool) returns void language plpgsql as $$
 begin
   execute format('alter publication postgres_cluster_upgrade %s table only %s', case when is_sent then 'add' else 'drop' end, target);
   -- `refresh publication` would read what is published now, not at this position of the stream.
@@ -59,11 +45,11 @@ begin
 end $$;
 
 -- Returns the statements that create roles and privileges. Omits passwords and settings, because CDC clients can read the result.
-create function upgrade.rights() returns text[] language sql as $rights$
+create or replace function upgrade.rights() returns text[] language sql as $rights$
   select array_agg(make order by rank, age) from (SHARED) facts where kind = 'rights' and coalesce(database = current_database(), true)
 $rights$;
 
-create function upgrade.sequences() returns table (name text, value bigint, is_used bool) language plpgsql as $$
+create or replace function upgrade.read_sequences() returns table (name text, value bigint, is_used bool) language plpgsql as $$
 begin
   for name in select oid::regclass from pg_class where relkind = 'S' and relpersistence <> 't' loop
     execute format('select last_value, is_called from %s', name) into value, is_used;
@@ -71,10 +57,16 @@ begin
   end loop;
 end $$;
 
+-- Not as the superuser: a role could give a sequence's name to a view just before it is read. The delegate for our own table reads them all.
+create or replace function upgrade.sequences() returns table (name text, value bigint, is_used bool) language sql as $$
+  select each.* from upgrade.read_as_owner('upgrade.statements', 'select * from upgrade.read_sequences()', null, 'pg_catalog, pg_temp') line,
+    json_to_record(line) each(name text, value bigint, is_used bool)
+$$;
+
 -- ---- On the source, where clients write
 
 -- Replicates one statement. Without a role, the subscription's own role runs the statement.
-create function upgrade.send(sql text, role name = null, settings jsonb = null) returns void language plpgsql as $$
+create or replace function upgrade.send(sql text, role name = null, settings jsonb = null) returns void language plpgsql as $$
 declare place tid;
 begin
   insert into upgrade.statements values (sql, role, settings) returning ctid into place;
@@ -82,7 +74,7 @@ begin
 end $$;
 
 -- Calls the function named `step` on this side, and replicates the call to the other.
-create function upgrade.run_on_both_sides(step text, target regclass, enable bool) returns void language plpgsql as $$
+create or replace function upgrade.run_on_both_sides(step text, target regclass, enable bool) returns void language plpgsql as $$
 declare sql text := format('select upgrade.%s(%L, %L)', step, target, enable);
 begin
   execute sql;
@@ -90,7 +82,7 @@ begin
 end $$;
 
 -- Publishes a table if possible, with a replica identity that keeps updates working. Returns whether the table was newly published.
-create function upgrade.publish(target regclass) returns bool language plpgsql as $$
+create or replace function upgrade.publish(target regclass) returns bool language plpgsql as $$
 declare it upgrade.tables;
 begin
   select * into it from upgrade.tables where relation = target;
@@ -104,34 +96,28 @@ begin
   return it.can_be_sent and not it.is_sent;
 end $$;
 
--- Returns statements that insert a table's rows, a megabyte each. Reading rows can run functions of the table's owner, so this runs as a
--- non-superuser and rolls back any side effects.
-create function upgrade.inserts(target regclass) returns setof text language plpgsql security definer
+-- Replicates rows that logical decoding does not see: those of `create table as`, or of a new column whose default differs per row. They
+-- are sent as inserts of a megabyte each, sixteen at a time.
+create or replace function upgrade.send_rows(target regclass) returns void language plpgsql
   set datestyle = 'ISO' set intervalstyle = 'postgres' set extra_float_digits = 1 as $$
 declare
+  write text := 'select upgrade.write_as_owner(%L, %L)';
   names text;
   literals text;
 begin
   select string_agg(quote_ident(attname), ', '), string_agg(format('format(''%%L'', %I)', attname), ', ') into names, literals
     from pg_attribute where attrelid = target and attnum > 0 and not attisdropped and attgenerated = '';
-  return query execute format($query$
-    select $1 || string_agg(line, '), (') || ')' from (
-      select line, sum(octet_length(line) + 100) over (rows unbounded preceding) / 1000000 as part
-        from (select array_to_string(array[%s], ', ') as line from only %s offset 0) lines) parts group by part$query$, literals, target)
-    using format('insert into %s (%s) overriding system value values (', target, names);
-  raise sqlstate 'READ0';
-exception when sqlstate 'READ0' then null;
-end $$;
-
--- Replicates rows that logical decoding does not see: those of `create table as`, or of a new column whose default differs per row.
-create function upgrade.send_rows(target regclass) returns void language plpgsql as $$
-begin
-  perform upgrade.send(format('delete from only %s', target), 'postgres_cluster_copy');
-  perform upgrade.send(sql, 'postgres_cluster_copy') from upgrade.inserts(target) sql;
+  perform upgrade.send(format(write, target, array['set constraints all immediate', format('delete from only %s', target)]));
+  perform upgrade.send(format(write, target, array_agg(chunk->>'sql'))) from upgrade.read_as_owner(target, format($query$
+      select $1[1] || string_agg(line, '), (') || ')' as sql from (
+        select line, sum(octet_length(line) + 100) over (rows unbounded preceding) / 1000000 as part
+          from (select array_to_string(array[%s], ', ') as line from only %s offset 0) lines) parts group by part$query$, literals, target),
+      array[format('insert into %s (%s) overriding system value values (', target, names)], 'pg_catalog, pg_temp') with ordinality each(chunk, number)
+    group by number / 16;
 end $$;
 
 -- Publishes the tables that the current statement has changed, directly or indirectly. The statement's locks identify these tables.
-create function upgrade.send_tables() returns void language plpgsql as $$
+create or replace function upgrade.send_tables() returns void language plpgsql as $$
 declare
   rewritten oid[] := string_to_array(current_setting('upgrade.rewritten', true), ' ');
   target regclass;
@@ -145,7 +131,7 @@ begin
   perform set_config('upgrade.rewritten', '', true);
 end $$;
 
-create function upgrade.note_rewrite() returns event_trigger language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+create or replace function upgrade.note_rewrite() returns event_trigger language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   if upgrade.rewrite_computes() then
     perform set_config('upgrade.rewritten', btrim(concat(current_setting('upgrade.rewritten', true), ' ', pg_event_trigger_table_rewrite_oid())), true);
@@ -154,23 +140,14 @@ end $$;
 
 -- Tracks the nesting depth of extension scripts. Their statements are not captured: the scripts run on the target too, and run here as a
 -- superuser.
-create function upgrade.note_extension() returns event_trigger language plpgsql set search_path = pg_catalog, pg_temp as $$
+create or replace function upgrade.note_extension() returns event_trigger language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare depth int := greatest(nullif(current_setting('upgrade.depth', true), '')::int, 0);
 begin
   perform set_config('upgrade.depth', (depth + case tg_event when 'ddl_command_start' then 1 else -1 end)::text, true);
 end $$;
 
--- Records the statement's role and the settings that affect its meaning, for `send_change`, which fires next and runs as another role.
-create function upgrade.note_session() returns event_trigger language plpgsql as $$
-begin
-  perform pg_catalog.set_config('upgrade.role', current_user, true), pg_catalog.set_config('upgrade.session',
-    (select pg_catalog.jsonb_object_agg(name, pg_catalog.current_setting(name))::pg_catalog.text
-       from pg_catalog.unnest(array['search_path', 'standard_conforming_strings', 'backslash_quote', 'datestyle', 'intervalstyle',
-         'timezone', 'transform_null_equals', 'array_nulls', 'xmloption', 'default_table_access_method']) name), true);
-end $$;
-
 -- Returns the statement to replay, or null if the command affects only temporary objects.
-create function upgrade.what_was_made(tag text, written text) returns text language sql as $$
+create or replace function upgrade.what_was_made(tag text, written text) returns text language sql as $$
   select upgrade.repeatable(tag, written, array_agg(objid order by objsubid)) from pg_event_trigger_ddl_commands()
    where coalesce(object_identity, '') !~ '\m(pg_temp(_\d+)?|repack)\.|^(repack_trigger|postgres_cluster_truncate) '
      and coalesce(written, '') !~ '\mrepack_trigger$'
@@ -179,7 +156,7 @@ create function upgrade.what_was_made(tag text, written text) returns text langu
 $$;
 
 -- Returns the statement to replay for a drop. Relations are listed by name, because some in the original statement may be temporary.
-create function upgrade.what_was_dropped(tag text, written text) returns text language sql as $$
+create or replace function upgrade.what_was_dropped(tag text, written text) returns text language sql as $$
   select case when tag ~ '^DROP (TABLE|INDEX|VIEW|SEQUENCE)$' then format('%s %s cascade', tag, string_agg(object_identity, ', '))
               else upgrade.repeatable(tag, written, null) end
     from pg_event_trigger_dropped_objects()
@@ -188,18 +165,17 @@ create function upgrade.what_was_dropped(tag text, written text) returns text la
 $$;
 
 -- Captures one schema change. A change that cannot be replicated is recorded in `failures`, and never refused.
-create function upgrade.send_change() returns event_trigger language plpgsql security definer
+create or replace function upgrade.send_change() returns event_trigger language plpgsql security definer
   set search_path = pg_catalog, pg_temp set standard_conforming_strings = on set event_triggers = off set jit = off as $$
 declare
-  author name := current_setting('upgrade.role');
+  author name;
   context text;
   statement text;
   rights text[];
 begin
   if (tg_event = 'sql_drop') <> (tg_tag ~ '^DROP') or tg_tag ~ 'SUBSCRIPTION$|^REINDEX' then return; end if;
   if current_setting('upgrade.depth', true) ~ '^[1-9]' then return; end if;
-  -- A client can forge the cached query string, which must not be replayed with privileges that the client lacks.
-  if not pg_has_role(session_user, author, 'set') then perform set_config('upgrade.string', '', true); end if;
+  author := upgrade.statement_author();
   get diagnostics context = pg_context;
   statement := upgrade.written_statement(tg_tag, context);
   statement := case tg_event when 'sql_drop' then upgrade.what_was_dropped(tg_tag, statement) else upgrade.what_was_made(tg_tag, statement) end;
@@ -223,7 +199,7 @@ end $$;
 -- ---- On the target, which replicates
 
 -- Creates missing roles and privileges. Roles can be created from any database, and no event trigger fires for them.
-create function upgrade.take_rights(wanted text[]) returns void language plpgsql as $$
+create or replace function upgrade.take_rights(wanted text[]) returns void language plpgsql as $$
 declare
   present text[] := upgrade.rights();
   statement text;
@@ -232,7 +208,7 @@ begin
 end $$;
 
 -- The apply worker writes as the table's owner, which PostgreSQL refuses if row security applies to that owner. The cutover reverts this.
-create function upgrade.let_owners_write() returns void language plpgsql as $$
+create or replace function upgrade.let_owners_write() returns void language plpgsql as $$
 declare owner name;
 begin
   for owner in select distinct rolname from pg_class join pg_roles r on r.oid = relowner where relforcerowsecurity and not rolbypassrls loop
@@ -240,30 +216,13 @@ begin
   end loop;
 end $$;
 
--- Runs a statement as `role`. Only inside a security definer function is the statement unable to switch back to the superuser. An earlier
--- statement may have altered that function, so it is recreated each time.
-create function upgrade.run_as(role name, statement text, settings jsonb) returns void language plpgsql as $$
-declare before jsonb := (select jsonb_object_agg(key, current_setting(key)) from jsonb_object_keys(settings) key);
-begin
-  create function upgrade.run(statement text, settings jsonb) returns void language plpgsql security definer set check_function_bodies = off as $run$
-  begin
-    perform set_config(key, value, true) from jsonb_each_text(settings);
-    execute statement;
-    set constraints all immediate;
-  end $run$;
-  execute format('alter function upgrade.run owner to %I', role);
-  perform upgrade.run(statement, settings);
-  set search_path = pg_catalog, pg_temp;
-  perform set_config(key, value, true) from jsonb_each_text(before);
-  drop function upgrade.run;
-end $$;
-
-create function upgrade.repeat() returns trigger language plpgsql set search_path = pg_catalog, pg_temp as $$
+create or replace function upgrade.repeat() returns trigger language plpgsql set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 begin
   if new.role is null then
     execute new.sql;
   else
-    perform upgrade.run_as(new.role, new.sql, new.settings);
+    perform upgrade.run_as(quote_ident(new.role)::regrole, array['set constraints all immediate', new.sql],
+      coalesce(new.settings, '{}') || '{"check_function_bodies": "off"}');
     perform upgrade.let_owners_write();
   end if;
   return null;
@@ -277,28 +236,32 @@ exception
     return null;
 end $$;
 
-create trigger repeat before insert on upgrade.statements for each row when (session_user = 'postgres_cluster_upgrade') execute function upgrade.repeat();
+create or replace trigger repeat before insert on upgrade.statements for each row when (session_user = 'postgres_cluster_upgrade') execute function upgrade.repeat();
 alter table upgrade.statements enable always trigger repeat;
 
 -- Database owners must still be able to run pg_dump.
 grant usage on schema postgres_cluster_upgrade to public;
 grant select on all tables in schema postgres_cluster_upgrade to public;
 revoke execute on all functions in schema postgres_cluster_upgrade from public;
-alter function upgrade.inserts owner to postgres_cluster_copy;
+grant execute on function upgrade.execute_all, upgrade.read_sequences, upgrade.rewrite_computes, upgrade.computed_values to public;
+select upgrade.guard_tables('postgres');
+drop function if exists upgrade.run_as(name, text, jsonb);
 
 -- Event triggers fire in the order of their names: these come before users' triggers, which may run DDL in turn. They are enabled always,
 -- because a subscriber in mode logical runs DDL with session_replication_role = replica.
-create event trigger "0 upgrade: extension begins" on ddl_command_start when tag in ('CREATE EXTENSION', 'ALTER EXTENSION') execute function upgrade.note_extension();
-create event trigger "0 upgrade: extension ends" on ddl_command_end when tag in ('CREATE EXTENSION', 'ALTER EXTENSION') execute function upgrade.note_extension();
-create event trigger "0 upgrade: made, 1" on ddl_command_end execute function upgrade.note_session();
-create event trigger "0 upgrade: made, 2" on ddl_command_end execute function upgrade.send_change();
-create event trigger "0 upgrade: dropped, 1" on sql_drop execute function upgrade.note_session();
-create event trigger "0 upgrade: dropped, 2" on sql_drop execute function upgrade.send_change();
-create event trigger "0 upgrade: rewritten" on table_rewrite execute function upgrade.note_rewrite();
 do $$
-declare name name;
+declare wanted record;
 begin
-  for name in select evtname from pg_event_trigger where evtname like '0 upgrade: %' loop
-    execute format('alter event trigger %I enable always', name);
+  for wanted in select '0 upgrade: ' || name as name, event, function from (values
+    ('extension begins', $e$ddl_command_start when tag in ('CREATE EXTENSION', 'ALTER EXTENSION')$e$, 'note_extension'),
+    ('extension ends', $e$ddl_command_end when tag in ('CREATE EXTENSION', 'ALTER EXTENSION')$e$, 'note_extension'),
+    ('made, 1', 'ddl_command_end', 'note_session'),
+    ('made, 2', 'ddl_command_end', 'send_change'),
+    ('dropped, 1', 'sql_drop', 'note_session'),
+    ('dropped, 2', 'sql_drop', 'send_change'),
+    ('rewritten', 'table_rewrite', 'note_rewrite')) triggers(name, event, function)
+  loop
+    execute format('drop event trigger if exists %1$I; create event trigger %1$I on %2$s execute function upgrade.%3$s();
+                    alter event trigger %1$I enable always', wanted.name, wanted.event, wanted.function);
   end loop;
 end $$;

@@ -1,6 +1,17 @@
+import { hash } from "node:crypto";
 import { readFileSync } from "node:fs";
+import type { Client } from "pg";
+import type { Repair } from "../../cluster/runtimeFeature.ts";
+import type { Server } from "../../postgres/server.ts";
 import { dropEqualityOperators } from "../../replication/equality.ts";
+import {
+  dropOthersFunctionsSql,
+  hasInternalSchema,
+  readSchemaOwner,
+  sharedDdlReplicationSql,
+} from "../../replication/internalSchema.ts";
 import { maxLockWaitMs, type WatchedSession, withLockRetry } from "../../replication/lockWaits.ts";
+import { say } from "../../util/progress.ts";
 
 /** The schema that an upgrade installs in each database (changes.sql). The subscription has the same name. */
 export const schema = "postgres_cluster_upgrade";
@@ -9,24 +20,43 @@ export const publications = `${schema}, ${schema}_statements`;
 
 const readSql = (file: string) => readFileSync(new URL(file, import.meta.url), "utf8");
 
-const hasUpgradeSchema = async ({ client }: WatchedSession) =>
-  (await client.query("select from pg_namespace where nspname = $1", [schema])).rowCount === 1;
+const isInstalled = async (client: Client) => (await readSchemaOwner(client, schema))?.isSuperuser === true;
+
+const inSchema = (file: string) => readSql(file).replaceAll(/\bupgrade\./g, `${schema}.`);
+
+function functionsSql(): { sql: string; version: string } {
+  const capture = inSchema("changes.sql").replace("(SHARED)", () => `(${globalObjectsQuery()})`);
+  const sql = `${dropOthersFunctionsSql(schema)}; ${sharedDdlReplicationSql(schema)}\n${capture}`;
+  const version = hash("sha256", sql);
+  return { sql: `${sql}; comment on schema ${schema} is '${version}'`, version };
+}
+
+/** Replaces the functions that another release has installed, in each database of an upgrade's side. */
+export async function updateDdlCapture(
+  server: Server,
+  repair: Repair = async (_, work) => void (await work()),
+): Promise<void> {
+  const { sql, version } = functionsSql();
+  const query = `select obj_description('${schema}'::regnamespace, 'pg_namespace')`;
+  for (const database of await server.databases()) {
+    const session = await server.watched(database, server.container.name, say);
+    if (!(await isInstalled(session.client)) || (await server.values(query, database))[0] === version) continue;
+    await repair(`update the upgrade's functions in ${database}`, () =>
+      withLockRetry(session, () => session.client.query(sql), maxLockWaitMs),
+    );
+  }
+}
 
 /** Installs DDL capture in a database and publishes its tables. Must run before the database is copied. */
 export async function publish(session: WatchedSession): Promise<void> {
-  if (!(await hasUpgradeSchema(session))) {
-    const common = readSql("../../replication/currentStatement.sql") + readSql("../../replication/ddlReplay.sql");
-    const ddlCapture = readSql("changes.sql").replace("(SHARED)", () => `(${globalObjectsQuery()})`);
-    await session.client.query(`create schema ${schema};
-      ${common.replaceAll("postgres_cluster.", `${schema}.`)}
-      ${ddlCapture.replaceAll(/\bupgrade\./g, `${schema}.`)}`);
-  }
+  if (!(await hasInternalSchema(session.client, schema)))
+    await session.client.query(`create schema ${schema}; ${inSchema("tables.sql")} ${functionsSql().sql}`);
   await forEachTable(session, `select relation from ${schema}.tables`, `${schema}.publish(target)`);
 }
 
 /** Removes what `publish` installed. A table that another publication has added since keeps the replica identity that it needs there. */
 export async function unpublish(session: WatchedSession): Promise<void> {
-  if (!(await hasUpgradeSchema(session))) return;
+  if (!(await isInstalled(session.client))) return;
   await dropEqualityOperators(session.client);
   await session.client.query(
     `drop function if exists ${schema}.send_change cascade; drop publication if exists ${publications}`,

@@ -1,4 +1,4 @@
-import { upgradeCopyRole, upgradeRole } from "../../cluster/config/patroni.ts";
+import { upgradeRole } from "../../cluster/config/patroni.ts";
 import type { PrimaryContext, Repair, RuntimeFeature } from "../../cluster/runtimeFeature.ts";
 import { closeToClients, readUpgradeState, setUpgradeState } from "../../cluster/upgradeState.ts";
 import { containerOf } from "../../docker/clusterContainers.ts";
@@ -13,7 +13,7 @@ import { logsCommand } from "../../util/commandLine.ts";
 import { say } from "../../util/progress.ts";
 import { formatBytes } from "../../util/units.ts";
 import { UserError } from "../../util/userError.ts";
-import { schema, unpublish } from "./publish.ts";
+import { schema, unpublish, updateDdlCapture } from "./publish.ts";
 import { slotFor, slotPrefix, upgradeCommand } from "./sides.ts";
 import { isApplyFailing, isSubscribed } from "./stream.ts";
 
@@ -104,13 +104,13 @@ async function reconcileUpgrade({ plan, scope, container, withClient }: PrimaryC
     );
   if (scope.replicatesFrom && !entrance)
     await repair("close the replicating nodes to clients", () => withClient(closeToClients));
-  if (plan.scopes.some(({ replicatesFrom }) => replicatesFrom)) return;
+  await using server = new Server(container);
+  if (plan.scopes.some(({ replicatesFrom }) => replicatesFrom)) return await updateDdlCapture(server, repair);
   const { rowCount } = await withClient((client) =>
     client.query(`select from pg_roles where rolname = '${upgradeRole}'`),
   );
   if (rowCount === 0) return;
   await repair("remove the slots, publications and roles of an ended upgrade", async () => {
-    await using server = new Server(container);
     const client = await server.client();
     const slots = await server.values(
       `select slot_name from pg_replication_slots where starts_with(slot_name, '${slotPrefix}')`,
@@ -121,6 +121,6 @@ async function reconcileUpgrade({ plan, scope, container, withClient }: PrimaryC
       await server.disconnect(database);
     }
     for (const name of ["entrance", "since", "copied"] as const) await setUpgradeState(client, name);
-    await client.query(`drop role if exists ${upgradeCopyRole}, ${upgradeRole}`);
+    await client.query(`drop role if exists postgres_cluster_copy, ${upgradeRole}`); // the first is an earlier release's
   });
 }

@@ -1,5 +1,5 @@
 import { hash } from "node:crypto";
-import { upgradeCopyRole } from "../../cluster/config/patroni.ts";
+import { upgradeRole } from "../../cluster/config/patroni.ts";
 import { type Address, serviceAddress } from "../../model/addresses.ts";
 import { type ClusterPlan, containerPlanOf, isClientScope, type ScopePlan } from "../../model/clusterPlan.ts";
 import { paths } from "../../model/paths.ts";
@@ -115,7 +115,7 @@ export const slotPrefix = "postgres_cluster_upgrade_";
 export const slotFor = (database: string): string =>
   `${slotPrefix}${database.replaceAll(/[^a-z0-9]/g, "_").slice(0, 28)}_${hash("sha256", database).slice(0, 8)}`;
 
-/** Opens the client tools of the newer version, because they refuse a newer server. By default they log in as a non-superuser. */
+/** Opens the client tools of the newer version, because they refuse a newer server. They log in as the upgrade's superuser. */
 export async function openClientTools({ from, to, database }: Link): Promise<ClientTools> {
   const { plan, container } = from.version > to.version ? from : to;
   const [info, certificate, ca] = await Promise.all([
@@ -125,11 +125,11 @@ export async function openClientTools({ from, to, database }: Link): Promise<Cli
   ]);
   const tools = await ClientTools.open(plan.stack, info!.Config.Image, plan.network, to.container.engine);
   const files = { sslcert: certificate!, sslkey: certificate!, sslrootcert: ca! };
-  await tools.define("source", from.conninfo(database, upgradeCopyRole, [from.node]), files);
+  await tools.define("source", from.conninfo(database, upgradeRole, [from.node]), files);
   // The copy need not wait for standbys: the cutover waits for them before it admits clients.
   await tools.define(
     "target",
-    { ...to.conninfo(database, upgradeCopyRole, [to.node]), options: "-c synchronous_commit=local" },
+    { ...to.conninfo(database, upgradeRole, [to.node]), options: "-c synchronous_commit=local" },
     files,
   );
   return tools;

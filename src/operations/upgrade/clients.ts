@@ -1,5 +1,5 @@
 import pg from "pg";
-import { clientPoolerName, upgradeCopyRole, upgradeRole } from "../../cluster/config/patroni.ts";
+import { clientPoolerName, upgradeRole } from "../../cluster/config/patroni.ts";
 import { closeToClients, setUpgradeState } from "../../cluster/upgradeState.ts";
 import { Shell } from "../../docker/shell.ts";
 import type { Side } from "../../features/upgrade/sides.ts";
@@ -9,7 +9,7 @@ import { UserError } from "../../util/userError.ts";
 
 /** SQL that selects the sessions of applications, operators and pg_cron jobs, but not the cluster's own. */
 const fromClients = `from pg_stat_activity left join pg_stat_ssl using (pid)
-  where backend_type in ('client backend', 'pg_cron') and datname <> 'postgres' and usename <> all ('{subscriber,backup,${upgradeRole},${upgradeCopyRole}}')
+  where backend_type in ('client backend', 'pg_cron') and datname <> 'postgres' and usename <> all ('{subscriber,backup,${upgradeRole}}')
     and (usename, application_name) <> ('postgres', 'postgres-cluster')`;
 
 /** SQL for the sessions that the pooler releases after their transaction. Among clients, only the pooler has the cluster's certificate. */

@@ -85,6 +85,7 @@ export async function readPublishedTables(tools: ClientTools, snapshot: string):
     const hashes = `(select pg_catalog.hashint8extended(pg_catalog.hash_record_extended(row(${columns ?? ""}), 0), 0) as hash from only ${table.name}`;
     return {
       ...table,
+      asOwner: true,
       hashes: (where: string) => `${hashes} ${where} offset 0) hashes`,
       query: (where: string) => `select pg_catalog.count(*), pg_catalog.sum(hash) from ${hashes} ${where}) hashes`,
     };

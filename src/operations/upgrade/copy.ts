@@ -1,14 +1,14 @@
 import pg from "pg";
-import { upgradeRole } from "../../cluster/config/patroni.ts";
+import { Connections } from "../../postgres/connections.ts";
+import { setDelegatePassword } from "../../postgres/delegates.ts";
+import type { ArchiveEntry } from "../../replication/archive.ts";
+import { listOf, readArchive, splitData } from "../../replication/archive.ts";
 import { type ClientTools, sharedDir, withProgressPolling } from "../../replication/clientTools.ts";
 import { watchDump } from "../../replication/dumpProgress.ts";
-import { restoreInOrder } from "../../replication/restoreInOrder.ts";
+import { withSchemaRestore } from "../../replication/restoreSchema.ts";
 import { withThrottle } from "../../replication/throttle.ts";
 import { startMeter } from "../../util/meter.ts";
 import { type DatabasePair, extensionTables, syncTables } from "./unreplicatedData.ts";
-
-/** Appended to a connection service's name, to log in as the upgrade's superuser. */
-export const asUpgrader = ` user=${upgradeRole}`;
 
 type Update = (detail: string) => void;
 
@@ -22,7 +22,7 @@ export async function dump(
   update: Update,
   snapshot?: string,
 ): Promise<void> {
-  const script = `rm -rf ${sharedDir}/dump; pg_dump -d "service=source${asUpgrader}" --format=directory --compress=lz4 --no-sync -f ${sharedDir}/dump \\
+  const script = `rm -rf ${sharedDir}/dump; pg_dump -d service=source --format=directory --compress=lz4 --no-sync -f ${sharedDir}/dump \\
     --no-subscriptions "$@"`;
   const exclusions = await from.values(
     `select '--exclude-table-data=' || relation from (${extensionTables}) tables`,
@@ -38,25 +38,10 @@ export async function dump(
 
 const pgRestore = `pg_restore --exit-on-error --no-tablespaces ${sharedDir}/dump`;
 
-/**
- * Restores the pre-data section, and lists the remaining steps. Rows are loaded by a non-superuser, because checks and generated columns
- * call functions of the table's owner. Privileges are restored after the rows, because they may deny that role those functions.
- */
-const restoreSchemaScript = `set -e; cd ${sharedDir}
-entry='^[0-9]+; [0-9]+ [0-9]+'
-pg_restore --list dump > all
-pg_restore --list --section=pre-data dump | sed -E "/$entry (DEFAULT )?ACL /d" > first
-sed -En "/^[0-9]+; 0 [0-9]+ TABLE DATA /p" all > rows
-cat first rows | awk 'NR == FNR { done[$1]; next } !($1 in done)' - all > last
-${pgRestore} -L first --role=postgres -d "service=target${asUpgrader}" --transaction-size=200`;
-const restoreDataScript = (jobs: number) => `set -e; cd ${sharedDir}
-${pgRestore} -L rows -d service=target --jobs=${jobs}
-${restoreInOrder(`${pgRestore} --role=postgres -d "service=target${asUpgrader}"`, "last", jobs)} && rm -r dump`;
-
 /** Creates the dumped database on the target, with its locale, objects, owners and privileges. */
 export async function restore(pair: DatabasePair, tools: ClientTools, update: Update): Promise<void> {
   const { from, to, database } = pair;
-  await tools.run(`${pgRestore} --create -L /dev/null -d "service=target${asUpgrader} dbname=postgres"`);
+  await tools.run(`${pgRestore} --create -L /dev/null -d "service=target dbname=postgres"`);
   // The non-superuser that loads the rows would be subject to the database's connection limit.
   await to.rows(`alter database ${pg.escapeIdentifier(database)} connection limit -1`);
   const sizeOn = async (server: typeof to) =>
@@ -64,12 +49,38 @@ export async function restore(pair: DatabasePair, tools: ClientTools, update: Up
   const [total, describe] = [await sizeOn(from), startMeter()];
   const readSize = async () => describe(await sizeOn(to), total);
   const jobs = await tools.parallelJobCount();
-  await tools.run(restoreSchemaScript);
-  await restoreExtensionOwners(pair);
-  await syncTables(pair, tools, extensionTables);
-  await withProgressPolling(readSize, update, () =>
-    withThrottle(to.container, tools.container, () => tools.run(restoreDataScript(jobs))),
-  );
+  const [source, target] = await Promise.all([from.client(database), to.client(database)]);
+  const entries = await readArchive(tools.container, `${sharedDir}/dump`, source);
+  await using connections = new Connections();
+  await withSchemaRestore({ source, target, entries }, async (schema) => {
+    await schema.restoreSection("pre-data");
+    await restoreExtensionOwners(pair);
+    await syncTables(pair, tools, extensionTables);
+    const load = async (awaitReceivers: () => Promise<void>) => {
+      const { tables, others } = splitData(entries);
+      for (const [owner, own] of Map.groupBy(tables, ({ owner }) => owner)) {
+        const login = await setDelegatePassword(target, await schema.delegateOf(owner));
+        await restoreData(tools, own, jobs, await tools.addLogin(login));
+      }
+      await restoreData(tools, others, jobs);
+      await schema.restoreAfterRows({
+        jobs,
+        withSession: (work) => awaitReceivers().then(() => connections.use(to.container, work, database)),
+      });
+    };
+    await withProgressPolling(readSize, update, () => withThrottle(to.container, tools.container, load));
+  });
+  await tools.run(`rm -r ${sharedDir}/dump`);
+}
+
+async function restoreData(
+  tools: ClientTools,
+  entries: readonly ArchiveEntry[],
+  jobs: number,
+  login = "",
+): Promise<void> {
+  await tools.write(`${sharedDir}/list`, listOf(entries));
+  await tools.run(`${pgRestore} -L ${sharedDir}/list --jobs=${jobs} -d "service=target${login}"`);
 }
 
 /** A dump omits the owners of extensions, and no statement changes them. They matter, because an owner may update or drop the extension. */
@@ -88,5 +99,4 @@ async function restoreExtensionOwners({ from, to, database }: DatabasePair): Pro
 }
 
 /** Without planner statistics, the first queries would be slow. A plain `analyze` also covers partitioned tables. */
-export const analyze = (tools: ClientTools, side: "source" | "target"): Promise<string> =>
-  tools.text(side, "analyze", asUpgrader);
+export const analyze = (tools: ClientTools, side: "source" | "target"): Promise<string> => tools.text(side, "analyze");

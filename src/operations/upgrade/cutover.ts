@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { openToClients, readUpgradeState, setUpgradeState } from "../../cluster/upgradeState.ts";
-import { schema } from "../../features/upgrade/publish.ts";
+import { schema, updateDdlCapture } from "../../features/upgrade/publish.ts";
 import { type Link, nameOf, type Pair, type Side, slotFor } from "../../features/upgrade/sides.ts";
 import { catchUp, isSubscribed, markLsn, readLagBytes, subscribe, unsubscribe } from "../../features/upgrade/stream.ts";
 import type { ClientTools } from "../../replication/clientTools.ts";
@@ -157,6 +157,7 @@ export async function reopenOneSide(pairs: readonly Pair[]): Promise<boolean> {
 export async function reconcileReplication(pairs: readonly Pair[]): Promise<void> {
   for (const pair of pairs.toReversed()) {
     const { from, to } = pair;
+    for (const side of [to, from]) await updateDdlCapture(side);
     const { since } = await readUpgradeState(await from.client());
     if (since) await restartCronLauncher(from);
     if (since && pair === pairs.at(-1)) await switchSubscribers(pairs, since);

@@ -1,5 +1,5 @@
 import type { DatabaseError } from "pg";
-import { upgradeCopyRole, upgradeRole } from "../../cluster/config/patroni.ts";
+import { upgradeRole } from "../../cluster/config/patroni.ts";
 import { globalObjectsQuery } from "../../features/upgrade/publish.ts";
 import { noStatementLogging } from "../../postgres/connections.ts";
 import type { Server } from "../../postgres/server.ts";
@@ -64,7 +64,7 @@ async function runAll(server: Server, action: "make" | "undo", properties: reado
   }
 }
 
-/** Settings of the upgrade's roles. They override the defaults of a database or of the cluster. */
+/** Settings of the upgrade's role. They override the defaults of a database or of the cluster. */
 const roleSettings = [
   "default_transaction_isolation = 'read committed'",
   "default_transaction_read_only = off",
@@ -72,6 +72,7 @@ const roleSettings = [
   "idle_in_transaction_session_timeout = 0",
   "idle_session_timeout = 0",
   "lock_timeout = 0",
+  "role = none",
   "session_replication_role = replica",
   "statement_timeout = 0",
   "temp_file_limit = -1",
@@ -80,12 +81,11 @@ const roleSettings = [
 ];
 
 /**
- * Creates the roles with which the other side logs in, using the cluster's certificate. This is the only superuser that can log in over the
+ * Creates the role with which the other side logs in, using the cluster's certificate. This is the only superuser that can log in over the
  * network, and it exists only during the upgrade.
  */
-export async function createUpgradeRoles(server: Server): Promise<void> {
-  if ((await server.rows(`select from pg_roles where rolname = '${upgradeCopyRole}'`)).length > 0) return;
+export async function createUpgradeRole(server: Server): Promise<void> {
+  if ((await server.rows(`select from pg_roles where rolname = '${upgradeRole}'`)).length > 0) return;
   await server.rows(`create role ${upgradeRole} login superuser;
-    create role ${upgradeCopyRole} login bypassrls in role backup, pg_write_all_data;
-    ${[upgradeRole, upgradeCopyRole].flatMap((role) => roleSettings.map((each) => `alter role ${role} set ${each}`)).join(";")}`);
+    ${roleSettings.map((each) => `alter role ${upgradeRole} set ${each}`).join(";")}`);
 }

@@ -1,4 +1,4 @@
-import { upgradeCopyRole } from "../../cluster/config/patroni.ts";
+import { upgradeRole } from "../../cluster/config/patroni.ts";
 import { JobContainer } from "../../docker/job.ts";
 import { restoreTemporaryCopy } from "../../features/backups/temporaryCopy.ts";
 import { publish, schema } from "../../features/upgrade/publish.ts";
@@ -12,7 +12,7 @@ import type { Progress } from "../../util/progress.ts";
 import { formatBytes, pluralize } from "../../util/units.ts";
 import { userMessage } from "../../util/userError.ts";
 import { analyze, dump, restore } from "./copy.ts";
-import { addRoles, createUpgradeRoles } from "./globalObjects.ts";
+import { addRoles, createUpgradeRole } from "./globalObjects.ts";
 import { comparePlans, readBusiestStatements } from "./plans.ts";
 import { type DatabasePair, syncUnreplicatedData } from "./unreplicatedData.ts";
 
@@ -51,7 +51,7 @@ export async function rehearse(live: Side, version: number, image: string, progr
   await startIsolatedServer(empty.container, options, addresses.target);
   await using from = new Server(restored.container);
   await using to = new Server(empty.container);
-  await createUpgradeRoles(from);
+  await createUpgradeRole(from);
   await addRoles(from, to);
   const statements = await readBusiestStatements(live);
   const result = { copyMs: 0, pauseMs: 0, obstacles: [] as string[], notes: [] as string[] };
@@ -61,7 +61,7 @@ export async function rehearse(live: Side, version: number, image: string, progr
     );
   for (const database of await from.databases()) {
     for (const side of ["source", "target"] as const)
-      await tools.define(side, { host: addresses[side], dbname: database, user: upgradeCopyRole, sslmode: "disable" });
+      await tools.define(side, { host: addresses[side], dbname: database, user: upgradeRole, sslmode: "disable" });
     try {
       const { copyMs, pauseMs } = await progress.step(`Rehearsal: copying ${database}`, (update) =>
         timeCopy({ from, to, database }, tools, update),

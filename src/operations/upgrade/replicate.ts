@@ -10,6 +10,7 @@ import {
   subscribe,
   unsubscribe,
 } from "../../features/upgrade/stream.ts";
+import { dropUnusedDelegates } from "../../postgres/delegates.ts";
 import { type ClientTools, exportSnapshot } from "../../replication/clientTools.ts";
 import { computeChecksums } from "../../replication/compareData.ts";
 import { createSlotWithSnapshot } from "../../replication/snapshot.ts";
@@ -24,13 +25,13 @@ import {
   readPublishedTables,
   readSchema,
 } from "./compare.ts";
-import { analyze, asUpgrader, dump, restore } from "./copy.ts";
-import { addRoles, createUpgradeRoles } from "./globalObjects.ts";
+import { analyze, dump, restore } from "./copy.ts";
+import { addRoles, createUpgradeRole } from "./globalObjects.ts";
 
 /** Makes every database replicate. A database that is not replicating, or that differs between the two sides, is copied. */
 export async function replicateDatabases(pair: Pair, progress: Progress): Promise<void> {
   const { from, to } = pair;
-  await Promise.all([createUpgradeRoles(from), createUpgradeRoles(to)]);
+  await Promise.all([createUpgradeRole(from), createUpgradeRole(to)]);
   await addRoles(from, to);
   await dropStaleCopies(pair);
   // Monitoring tools expect their extensions in the database `postgres`, which is not copied.
@@ -62,6 +63,7 @@ async function dropCopy(link: Link): Promise<void> {
   await to.disconnect(database);
   if ((await to.databases()).includes(database)) await to.rows(`alter database ${name} is_template false`);
   await to.rows(`drop database if exists ${name} with (force)`);
+  await dropUnusedDelegates(await to.client());
 }
 
 /** Lists the schema changes that failed to replicate since both sides were last verified, oldest first. */
@@ -102,7 +104,7 @@ async function copyAndSubscribe(link: Link, tools: ClientTools, progress: Progre
   await publish(await from.watched(database, from.node, progress.note));
   await from.rows(`delete from ${schema}.failures; delete from ${schema}.wordings`, database);
   try {
-    using slotSession = await tools.session("source", `${asUpgrader} replication=database`);
+    using slotSession = await tools.session("source", " replication=database");
     const slot = `${slotFor(database)} LOGICAL pgoutput (SNAPSHOT 'export', FAILOVER)`;
     const snapshot = await createSlotWithSnapshot(tools, slotSession, slot, progress.note);
     await addRoles(from, to);

@@ -1,5 +1,6 @@
 import pg from "pg";
 import { schema } from "../../features/upgrade/publish.ts";
+import { Delegates, setDelegatePassword } from "../../postgres/delegates.ts";
 import type { Server } from "../../postgres/server.ts";
 import { type ClientTools, psql } from "../../replication/clientTools.ts";
 import { inTransaction } from "../../replication/lockWaits.ts";
@@ -44,6 +45,7 @@ interface Table {
   /** Selects the rows that the extension itself did not create: a WHERE clause, or empty for all rows. */
   readonly condition: string;
   readonly columns: readonly string[];
+  readonly owner: string;
 }
 
 /** A query for the extension configuration tables. pg_cron's log may be long, so it stays as the initial copy left it. */
@@ -60,19 +62,30 @@ export async function syncTables(
   withJobs = false,
 ): Promise<void> {
   const query = `select relation::text as name, condition, array(select quote_ident(attname) from pg_attribute
-    where attrelid = relation and attnum > 0 and not attisdropped and attgenerated = '') as columns from (${tablesQuery}) tables`;
+    where attrelid = relation and attnum > 0 and not attisdropped and attgenerated = '') as columns,
+    (select pg_get_userbyid(relowner) from pg_class where oid = relation) as owner from (${tablesQuery}) tables`;
   const [onSource, onTarget] = await Promise.all([from, to].map((side) => side.rows<Table>(query, database)));
   const targetColumns = new Map(onTarget!.map(({ name, columns }) => [name, columns]));
   const tables = onSource!.filter(({ name }) => withJobs || name !== cronJobTable);
-  if (tables.length === 0) return;
   const print = (line: string) => `select ${pg.escapeLiteral(line)};`;
-  const parts = tables.map(({ name, condition, columns }) => {
+  const copy = ({ name, condition, columns }: Table) => {
     const common = columns.filter((column) => targetColumns.get(name)?.includes(column) ?? true).join(", ");
+    // Unlike a query, COPY of a table runs none of its owner's code. Only an extension's table has a condition.
+    const rows = condition ? `(select ${common} from only ${name} ${condition})` : `${name} (${common})`;
     return `${print(`delete from only ${name} ${condition}; copy ${name} (${common}) from stdin;`)}
-      copy (select ${common} from only ${name} ${condition}) to stdout; ${print("\\.")}`;
-  });
-  const script = [print("begin;"), ...parts, print("commit;")].join("\n");
-  await tools.run(`printf %s "$1" | ${psql} -d service=source | ${psql} -d service=target`, script);
+      copy ${rows} to stdout; ${print("\\.")}`;
+  };
+  const delegates = new Delegates(await to.client(database), schema);
+  await using _delegates = { [Symbol.asyncDispose]: () => delegates.dropAll() };
+  for (const [owner, own] of Map.groupBy(tables, ({ owner }) => owner)) {
+    const user = await delegates.provideForRows(
+      owner,
+      own.map(({ name }) => name),
+    );
+    const login = await tools.addLogin(await setDelegatePassword(await to.client(database), user));
+    const script = [print("begin;"), ...own.map(copy), print("commit;")].join("\n");
+    await tools.run(`printf %s "$1" | ${psql} -d service=source | ${psql} -d "service=target${login}"`, script);
+  }
 }
 
 const cronJobTable = "cron.job";

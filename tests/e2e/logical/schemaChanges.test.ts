@@ -197,9 +197,10 @@ test("a function that an index calls never runs as superuser, whatever is done t
   await until(equal, { timeout: 60_000, onTimeout: () => new Error("the table is not copied again") });
 });
 
-test("the owner cannot drop the objects that replicate DDL, not even with `drop owned`", async () => {
-  for (const drop of ["owned by current_user", "routine postgres_cluster.send_change"])
-    await expect(stack.asApplication(`drop ${drop} cascade`)).rejects.toThrow("replicate schema changes");
+test("the owner cannot drop the objects that replicate DDL, and `up` repairs them", async () => {
+  await expect(stack.asApplication("drop routine postgres_cluster.send_change cascade")).rejects.toThrow(
+    "must be owner",
+  );
   await stack.onPublisher("drop event trigger postgres_cluster_changes");
   await stack.cluster.up();
   await stack.asApplication("alter table orders add sent_again int");

@@ -9,7 +9,7 @@ import { TestCluster } from "../../support/cluster.ts";
 const count = async (cluster: TestCluster, node: string) =>
   (await cluster.sql<{ count: number }>(node, "select count(*)::int from t", "app"))[0]!.count;
 
-test.each(["0ca4dfa1", "eaf26dc", "e68f6ca"])(
+test.each(["b5db8c5b", "0ca4dfa1", "eaf26dc", "e68f6ca"])(
   "%s, in mode logical: subscribers keep replicating without a new copy",
   async (revision) => {
     const tables = [{ name: "public.t", columns: ["id"] }];
@@ -41,5 +41,8 @@ test.each(["0ca4dfa1", "eaf26dc", "e68f6ca"])(
     await cluster.sql("pg-1", "insert into t values (1001)", "app");
     await expect.poll(() => count(cluster, "pg-2"), { timeout: 20_000 }).toBe(1001);
     expect(await rows()).toEqual(written);
+    const definers = "select proname, proowner::regrole from pg_proc where prosecdef order by 1";
+    const expected = ["run_step", "send_change", "send_truncate"].map((proname) => ({ proname, proowner: "postgres" }));
+    for (const node of ["pg-1", "pg-2"]) expect(await cluster.sql(node, definers, "app")).toEqual(expected);
   },
 );
