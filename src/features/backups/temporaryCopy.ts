@@ -33,8 +33,8 @@ export async function ensureRestoreTest(
 }
 
 /**
- * Restores a scope's latest state into the data directory of a temporary container, and removes the repository's secrets from that
- * container. `recovery`: options of `backup restore` that select an earlier recovery target.
+ * Restores a scope's latest state into the data directory of a temporary container, and takes the repository's secrets and the network
+ * from that container. `recovery`: options of `backup restore` that select an earlier recovery target.
  */
 export async function restoreTemporaryCopy(
   plan: ClusterPlan,
@@ -75,6 +75,7 @@ export async function restoreTemporaryCopy(
     );
     await runRestore(container, [scope.stanza, paths.data, ...recovery], report, { repositoryAt });
     await job.run(["rm", "-r", config]);
+    if (service.repository.s3) await container.engine.getNetwork("bridge").disconnect({ Container: container.name });
     return job;
   } catch (error) {
     await job[Symbol.asyncDispose]();

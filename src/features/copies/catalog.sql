@@ -1,7 +1,7 @@
--- The tables of a database that need a rule, as `Table` in catalog.ts. A partitioned table counts as one. Needs an empty search_path.
+-- The tables of a database that need a rule, as `Table` in catalog.ts. A partitioned table counts as one.
 select case when nspname = 'public' then relname::text else nspname || '.' || relname end as name,
   c.oid::regclass::text as sql,
-  quote_ident(relname) as alias,
+  quote_ident(relname) as alias, pg_get_userbyid(relowner) as owner,
   relkind = 'p' as "isPartitioned", relkind = 'm' as "isView", relpersistence = 'u' as "isUnlogged",
   to_json(array(
     select json_build_object(
@@ -20,7 +20,10 @@ select case when nspname = 'public' then relname::text else nspname || '.' || re
      where attrelid = c.oid and attnum > 0 order by attnum)) as columns,
   to_json(array(
     select json_build_object('sql', oid::regclass::text, 'bytes', pg_relation_size(oid), 'totalBytes', pg_total_relation_size(oid),
-      'bounds', pg_get_partition_constraintdef(oid))
+      'owner', pg_get_userbyid(relowner),
+      -- This evaluates the functions of the partition key.
+      'bounds', case when relispartition then (select found->>'bounds'
+        from pg_temp.read_as_owner(c.oid, format('select pg_get_partition_constraintdef(%s) as bounds', oid), null, '') found) end)
       from pg_class
      where relkind in ('r', 'm') and oid = any (c.oid || array(select relid::oid from pg_partition_tree(c.oid))))) as parts,
   array(

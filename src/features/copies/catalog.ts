@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import type { Client } from "pg";
+import { temporaryAsOwnerSql } from "../../postgres/asOwner.ts";
 
 /** A table or a materialized view. Each `sql` is a name that is quoted and qualified. */
 export interface Table {
@@ -8,12 +9,19 @@ export interface Table {
   readonly sql: string;
   /** The quoted name without the schema. */
   readonly alias: string;
+  readonly owner: string;
   readonly isPartitioned: boolean;
   readonly isView: boolean;
   readonly isUnlogged: boolean;
   readonly columns: readonly Column[];
   /** The relations that have the rows: the leaf partitions, or the table itself. `totalBytes` includes indexes and TOAST. */
-  readonly parts: readonly Readonly<{ sql: string; bytes: number; totalBytes: number; bounds: string | null }>[];
+  readonly parts: readonly Readonly<{
+    sql: string;
+    owner: string;
+    bytes: number;
+    totalBytes: number;
+    bounds: string | null;
+  }>[];
   /** The columns that choose a row's partition, at any level. */
   readonly partitionKey: readonly string[];
   /** The columns that a unique index reads. */
@@ -47,6 +55,7 @@ export interface Column {
 
 /** Lists the user's tables and materialized views, without those of extensions. */
 export async function readCatalog(client: Client): Promise<readonly Table[]> {
+  await client.query(temporaryAsOwnerSql());
   return (await client.query<Table>(readFileSync(`${import.meta.dirname}/catalog.sql`, "utf8"))).rows;
 }
 

@@ -1,4 +1,6 @@
 import type { Client } from "pg";
+import { OwnerReader } from "../../postgres/asOwner.ts";
+import type { Delegates } from "../../postgres/delegates.ts";
 import { bytesOf, type Column, rowsOf, type Table } from "./catalog.ts";
 import type { MaskedTable } from "./maskedTables.ts";
 import { isMask } from "./masks.ts";
@@ -20,13 +22,17 @@ export async function sampleOriginals(client: Client, tables: readonly MaskedTab
     }),
   );
   const count = Math.min(limits.perColumn, Math.ceil(limits.total / sources.length));
+  const reader = await OwnerReader.of(client);
   const samples = new Map<string, Set<string>>();
   for (const { table, column, rule } of sources) {
     const percent = Math.min(100, (100 * limits.bytesRead) / bytesOf(table));
     const value = column.baseType === "inet" ? `host(${column.sql})` : `${column.sql}::text`;
-    const { rows } = await client.query(`select left(${value}, ${limits.length + 1}) as value
+    const rows = await reader.read<{ value: string }>(
+      table.sql,
+      `select left(${value}, ${limits.length + 1}) as value
       from (select ${column.sql} from ${rowsOf(table)} tablesample system (${percent})
-        where octet_length(${column.sql}::text) > 4 order by random() limit ${count}) sample`);
+        where octet_length(${column.sql}::text) > 4 order by random() limit ${count}) sample`,
+    );
     // A rule's constant, such as the column's default, is no secret, although some rows have it.
     const constants = typeof rule === "object" ? foldAscii(Object.values(rule).join()) : "";
     for (const pattern of rows.flatMap(({ value }) => patternsOf(value)).filter((each) => !hasWord(constants, each)))
@@ -52,7 +58,8 @@ export function patternsOf(original: string): string[] {
 const grep = (options: string) => `{ LC_ALL=C grep -aiw${options}Ff /tmp/samples || [ $? = 1 ]; }`;
 
 /** An escaped line break would hide the start of a word. At most 20 rows of each table are printed; its number is their first field. */
-const rowSearch = `psql -XAtq -v ON_ERROR_STOP=1 -v VERBOSITY=sqlstate | LC_ALL=C sed -E 's/\\\\+[nrt]/ /g' | ${grep("")} | awk 'seen[$1]++ < 20'`;
+const rowSearch = (user: string) =>
+  `psql -U ${user} -XAtq -v ON_ERROR_STOP=1 -v VERBOSITY=sqlstate | LC_ALL=C sed -E 's/\\\\+[nrt]/ /g' | ${grep("")} | awk 'seen[$1]++ < 20'`;
 
 /** A single word, such as the name Grant, may be a keyword or an identifier. */
 const schemaSearch = `pg_dump --schema-only | sed '/^-- Dumped/d' | ${grep("o")} | sort -u | sed -n '/[@0-9]/p'`;
@@ -74,6 +81,7 @@ export async function searchForLeaks(
   catalog: readonly Table[],
   { samples, tables }: Readonly<{ samples: Samples; tables: readonly MaskedTable[] }>,
   jobs: number,
+  delegates: Delegates,
 ) {
   if (samples.size === 0) return [];
   const searched = catalog.map((table) => searchedColumns(table, tables));
@@ -81,10 +89,21 @@ export async function searchForLeaks(
   const queries = catalog.flatMap((table, number) => {
     const values = searched[number]!.map(asText);
     const query = (part: string) => `copy (select ${number}, ${values} from only ${part}) to stdout;`;
-    return values.length > 0 ? table.parts.map(({ sql }) => query(sql)) : [];
+    return values.length > 0 ? table.parts.map((part) => ({ ...part, query: query(part.sql) })) : [];
   });
-  const shares = [...Map.groupBy(queries, (_, index) => index % jobs).values()];
-  const output = await Promise.all(shares.map((share) => run(rowSearch, share.join("\n"))));
+  const output: string[] = [];
+  for (const [owner, own] of Map.groupBy(queries, ({ owner }) => owner)) {
+    const user = await delegates.provideForRows(
+      owner,
+      own.map(({ sql }) => sql),
+    );
+    const shares = Map.groupBy(
+      own.map(({ query }) => query),
+      (_, index) => index % jobs,
+    );
+    output.push(...(await Promise.all([...shares.values()].map((share) => run(rowSearch(user), share.join("\n"))))));
+  }
+  await delegates.dropAll();
   const leaks = new Set<string>();
   const record = (place: string, text: string) => {
     for (const [pattern, sources] of samples)

@@ -9,14 +9,18 @@ import { type NameCondition, rethrowWithoutMessage } from "../../features/copies
 import { serverOptions } from "../../features/copies/serverOptions.ts";
 import { cpuShares, noRoom, type Store, storeScript } from "../../features/copies/store.ts";
 import { paths } from "../../model/paths.ts";
+import { Connections } from "../../postgres/connections.ts";
+import { Delegates } from "../../postgres/delegates.ts";
 import { startIsolatedServer } from "../../postgres/isolatedServer.ts";
 import { Server } from "../../postgres/server.ts";
+import { dumpDefinitions } from "../../replication/archive.ts";
 import { parallelJobCount, withProgressPolling } from "../../replication/clientTools.ts";
+import { withSchemaRestore } from "../../replication/restoreSchema.ts";
 import { startMeter } from "../../util/meter.ts";
 import type { Progress } from "../../util/progress.ts";
-import { UserError } from "../../util/userError.ts";
+import { UserError, userMessage } from "../../util/userError.ts";
 import { copyGlobals } from "./copyGlobals.ts";
-import { type Loader, loadRows, restoreIndexes, restoreSchema, runEntries, toSource } from "./loadRows.ts";
+import { type Loader, loadRows, restorePostData } from "./loadRows.ts";
 
 interface Load {
   readonly store: Store;
@@ -38,6 +42,15 @@ const disableWrappers =
   "select format('alter foreign data wrapper %I no handler', fdwname) from pg_foreign_data_wrapper";
 const setSequences = `select format('select setval(%L, %s)', format('%I.%I', schemaname, sequencename), last_value)
   from pg_sequences where last_value is not null`;
+const dumpOptions = [
+  "--section=pre-data",
+  "--section=post-data",
+  `--exclude-schema=${maskingRole}`,
+  "--no-subscriptions",
+  "--no-large-objects",
+  "--no-security-labels",
+];
+
 const fullMark = "/tmp/full";
 
 /** Loads the masked rows into a new server, which never sees an original. Leaves it shut down, or throws if the base must not be used. */
@@ -70,38 +83,51 @@ async function fill(load: Load, target: Server, progress: Progress): Promise<voi
   const jobs = await parallelJobCount(target.container);
   const prelude = `set -eo pipefail; export PGDATABASE=${database} PGCLIENTENCODING=UTF8 PGOPTIONS='${sessionOptions}'`;
   const run: Loader["run"] = (script, ...args) => Shell.in(target.container).run(`${prelude}\n${script}`, ...args);
-  const loader = { run, nameCondition, jobs };
-  await progress.step("Copying the schema", async () => {
-    await copyGlobals(source, target, database);
-    const { exitCode, stderr } =
-      await run(`pg_dump ${toSource} -Fc -f /tmp/schema --section=pre-data --section=post-data --exclude-schema=${maskingRole} \\
-        --no-subscriptions --no-large-objects --no-security-labels $(pg_dump --help | grep -om 1 -e --no-statistics)
-      ${restoreSchema} --exit-on-error --section=pre-data
-      pg_restore --list --section=post-data /tmp/schema | sed -e '/ MATERIALIZED VIEW DATA /{w /tmp/views' -e 'd}' > /tmp/list`);
-    if (exitCode !== 0) throw new UserError(stderr.trim().split("\n")[0]!); // no row has been read yet
-    await target.rows((await target.values(disableWrappers, database)).join(";"), database);
-    await target.rows((await source.values(setSequences, database)).join(";"), database);
-  });
-  await progress.step("Loading the masked rows and their indexes", (update) =>
-    withProgressPolling(meterOf(load, target), update, async () => {
-      const rejected = await loadRows(loader, tables, searchPath);
-      const failures = rejected.length > 0 ? rejected : await restoreIndexes(loader);
-      if (failures.length > 0) throw new UserError(["The masked rows cannot be loaded:", ...failures].join("\n  "));
-    }),
-  );
-  await progress.step("Refreshing materialized views, and analyzing", async () => {
+  await copyGlobals(source, target, database);
+  const entries = await dumpDefinitions(source.container, ["-d", database, ...dumpOptions]);
+  const sessions = { source: await source.client(database), target: await target.client(database) };
+  // Planner statistics have originals.
+  const definitions = entries.filter(({ type }) => !type.endsWith("STATISTICS DATA"));
+  await withSchemaRestore({ ...sessions, entries: definitions }, async (schema) => {
+    await progress.step("Copying the schema", async () => {
+      // No row has been read yet, but the statement may have literals.
+      await schema
+        .restoreSection("pre-data")
+        .catch((error) => Promise.reject(new UserError(userMessage(error).split("\n")[0])));
+      await target.rows((await target.values(disableWrappers, database)).join(";"), database);
+      await target.rows((await source.values(setSequences, database)).join(";"), database);
+    });
+    const loader = { run, nameCondition, jobs, schema };
+    const unpopulated = await progress.step("Loading the masked rows and their indexes", (update) =>
+      withProgressPolling(meterOf(load, target), update, async () => {
+        await using connections = new Connections();
+        refuseFailures(await loadRows(loader, tables, searchPath));
+        const { views, others } = await restorePostData(loader, (work) =>
+          connections.use(target.container, work, database),
+        );
+        refuseFailures(others);
+        return views;
+      }),
+    );
     // A view of a foreign table cannot be refreshed, which is no reason to refuse the base.
-    for (const failure of await runEntries(loader, "/tmp/views"))
-      progress.note(`A materialized view stays unpopulated. ${failure}`);
-    await target.rows("vacuum (analyze)", database).catch(rethrowWithoutMessage("ANALYZE", nameCondition));
+    for (const failure of unpopulated) progress.note(`A materialized view stays unpopulated. ${failure}`);
   });
+  await progress.step("Analyzing", () =>
+    target.rows("vacuum (analyze)", database).catch(rethrowWithoutMessage("ANALYZE", nameCondition)),
+  );
   await progress.step("Searching the base for originals", async () => {
     const search: RunScript = (script, input) => target.container.run(["bash", "-c", `${prelude}\n${script}`], input);
-    const leaks = await searchForLeaks(search, await readCatalog(await target.client(database)), load, jobs);
+    const catalog = await readCatalog(sessions.target);
+    const leaks = await searchForLeaks(search, catalog, load, jobs, new Delegates(sessions.target, "pg_temp"));
     if (leaks.length === 0) return;
     throw new UserError(`The base contains originals of masked columns:\n  ${leaks.join("\n  ")}
 Mask the columns on the left. If the values of one on the right are no secret, list it in its table's \`skipSearch\`.`);
   });
+}
+
+function refuseFailures(failures: readonly string[]): void {
+  if (failures.length > 0)
+    throw new UserError(["The masked rows cannot be loaded:", ...failures.toSorted()].join("\n  "));
 }
 
 /** The base is at most about as large as the tables that it copies. */

@@ -3,9 +3,8 @@ import { columnList, type MaskedTable, selectMasked } from "../../features/copie
 import { maskingRole } from "../../features/copies/masks.ts";
 import { codeIn, describeRejection, type NameCondition, withRemedy } from "../../features/copies/safeErrors.ts";
 import { psql } from "../../replication/clientTools.ts";
-import { restoreInOrder } from "../../replication/restoreInOrder.ts";
+import type { IndexOptions, SchemaRestore } from "../../replication/restoreSchema.ts";
 import { inParallel } from "../../util/inParallel.ts";
-import { UserError } from "../../util/userError.ts";
 
 // These steps return their failures. What the programs print may have originals, and never leaves this file: see safeErrors.ts.
 
@@ -14,28 +13,36 @@ export interface Loader {
   run(script: string, ...args: readonly string[]): Promise<ExecResult>;
   readonly nameCondition: NameCondition;
   readonly jobs: number;
+  readonly schema: SchemaRestore;
 }
 
-export const toSource = `-h 127.0.0.1 -U ${maskingRole}`;
-export const restoreSchema = `pg_restore --no-tablespaces -d "$PGDATABASE" /tmp/schema`;
+const toSource = `-h 127.0.0.1 -U ${maskingRole}`;
 const readSource = `${psql} ${toSource} -v VERBOSITY=sqlstate`;
 
 /** Copies the masked rows of each table or partition, the largest first. `searchPath`: under which functions find each other. */
 export async function loadRows(loader: Loader, tables: readonly MaskedTable[], searchPath: string): Promise<string[]> {
   const setPath = `set search_path = ${searchPath}`;
   const parts = tables.flatMap((masked) =>
-    masked.isEmpty ? [] : masked.table.parts.map((part) => ({ ...part, masked })),
+    masked.isEmpty
+      ? []
+      : masked.table.parts.map((part) => ({
+          ...part,
+          masked,
+          owner: masked.movesRows ? masked.table.owner : part.owner,
+        })),
   );
   const failures = new Set<string>();
   const largestFirst = parts.filter(({ bytes }) => bytes > 0).toSorted((a, b) => b.bytes - a.bytes);
-  await inParallel(largestFirst, loader.jobs, async ({ sql, masked }) => {
+  const users = new Map<string, string>();
+  for (const { owner } of largestFirst) if (!users.has(owner)) users.set(owner, await loader.schema.delegateOf(owner));
+  await inParallel(largestFirst, loader.jobs, async ({ sql, masked, owner }) => {
     const read = ({ columns }: Pick<MaskedTable, "columns">) =>
       `${setPath}; copy (${selectMasked({ ...masked, columns }, `only ${sql}`)}) to stdout`;
     // Rows that are frozen from the start are written once, and without WAL.
     const write = masked.movesRows
       ? `${setPath}; copy ${masked.table.sql} ${columnList(masked)} from stdin`
       : `${setPath}; truncate only ${sql}; copy ${sql} ${columnList(masked)} from stdin (freeze)`;
-    const pipe = `${readSource} -c "$1" | ${psql} -v VERBOSITY=verbose -c "$2"`;
+    const pipe = `${readSource} -c "$1" | ${psql} -U ${users.get(owner)} -v VERBOSITY=verbose -c "$2"`;
     const { exitCode, stderr } = await loader.run(pipe, read(masked), write);
     if (exitCode !== 0) for (const each of await explainFailure(loader, masked, stderr, read)) failures.add(each);
   });
@@ -64,28 +71,23 @@ async function explainFailure(
   return [`${table.name}${column ? `.${column.name}` : ""}: ${rejection}`];
 }
 
-/** Creates the indexes and constraints in /tmp/list. pg_restore prints no SQLSTATE, so after a failure psql runs the list again. */
-export async function restoreIndexes(loader: Loader): Promise<string[]> {
-  const { exitCode } = await loader.run(restoreInOrder(`${restoreSchema} --exit-on-error`, "/tmp/list", loader.jobs));
-  if (exitCode === 0) return [];
-  const failures = await runEntries(loader, "/tmp/list");
-  return failures.length > 0 ? failures : ["pg_restore failed, but not at a second attempt. Run the refresh again"];
-}
-
-/** The conditions of an object that exists already. */
-const repeated = /^(duplicate_\w+|invalid_table_definition)$/;
-
-/** Runs the entries of the schema's archive that the file `list` names, and goes on after an error. */
-export async function runEntries({ run, nameCondition }: Loader, list: string): Promise<string[]> {
-  const script = `pg_restore --no-tablespaces -f - -L ${list} /tmp/schema | psql -Xq --echo-errors -v VERBOSITY=sqlstate`;
-  const { exitCode, stderr } = await run(script);
-  // Only the start of a statement is printed, which names its object. The rest may have literals.
-  const failures = [...stderr.matchAll(/^ERROR: {2}(\w{5})\nSTATEMENT: {2}([^;(']*)/gm)].flatMap(([, code, start]) => {
-    const condition = nameCondition(code);
-    return repeated.test(condition)
-      ? []
-      : withRemedy(`${start!.replaceAll(/\s+/g, " ").trim()}: ${condition}`, condition);
+/** Creates the indexes and constraints, and refreshes the materialized views. Returns the failures of each kind. */
+export async function restorePostData(
+  { schema, jobs, nameCondition }: Loader,
+  withSession: IndexOptions["withSession"],
+) {
+  const failures = { views: [] as string[], others: [] as string[] };
+  await schema.restoreAfterRows({
+    jobs,
+    withSession,
+    onFailure({ type, sql }, { code }) {
+      // Only the start of a statement is printed, which names its object. The rest may have literals.
+      const start = /^[^;(']*/.exec(sql)![0].replaceAll(/\s+/g, " ").trim();
+      const condition = nameCondition(code);
+      failures[type === "MATERIALIZED VIEW DATA" ? "views" : "others"].push(
+        withRemedy(`${start}: ${condition}`, condition),
+      );
+    },
   });
-  if (exitCode !== 0) throw new UserError("The connection to the new server was lost.");
   return failures;
 }

@@ -10,6 +10,7 @@ import { type ClusterPlan, clientScope } from "../../model/clusterPlan.ts";
 import { paths } from "../../model/paths.ts";
 import { otherVersionOf } from "../../model/postgres/versions.ts";
 import { withConnection } from "../../postgres/connections.ts";
+import { dropUnusedDelegates } from "../../postgres/delegates.ts";
 import { startIsolatedServer } from "../../postgres/isolatedServer.ts";
 import { Patroni } from "../../postgres/patroni.ts";
 import { loadPlan } from "../../reconcile/loadPlan.ts";
@@ -50,6 +51,7 @@ export async function restoreDatabase(options: RestoreDatabaseOptions): Promise<
   await prepare({ docker: "answers", cluster: stack });
   const { exists, container } = await inspectPrimary(plan, database);
   const { rows } = await withConnection(container, (client) => client.query(neededSettings));
+  await withConnection(container, dropUnusedDelegates); // of an interrupted run
   const settings = rows.map(({ option }) => option);
   const isMonthly =
     backup !== undefined &&
@@ -213,6 +215,7 @@ async function describeState(plan: ClusterPlan, names: Replacement): Promise<str
       onTimeout: () => new Error("there is no primary"),
     });
     const container = patroni.container(primary);
+    await withConnection(container, dropUnusedDelegates);
     const query = 'select datname as name, datconnlimit as limit, datallowconn as "allowsConnections" from pg_database';
     const { rows } = await withConnection(container, (client) => client.query<DatabaseState>(query));
     return describeFailedCopy(rows, names, container.commands.psql);

@@ -127,7 +127,7 @@ test("a restore that fails halfway leaves the current database as it was", async
 });
 
 test("an interrupted restore leaves the current database as it was; after a failover during the copy, the printed command undoes it", async () => {
-  // Checking this constraint blocks while the role postgres has that setting, so that the copy is under way for as long as needed.
+  // Checking this constraint blocks while the cluster has that setting, so that the copy is under way for as long as needed.
   await cluster.sql(
     "pg-1",
     `create function wait() returns bool language sql return pg_sleep(current_setting('test.wait', true)::int)::text is distinct from 'never';
@@ -135,7 +135,7 @@ test("an interrupted restore leaves the current database as it was; after a fail
     "synapse",
   );
   const moment = await sql("synapse", "select clock_timestamp()");
-  await cluster.sql("pg-1", "alter role postgres set test.wait = 8");
+  await cluster.sql("pg-1", "alter role all set test.wait = 8");
   const before = (await names()).toSorted();
   const isCopying = async () =>
     (await cluster.sql("pg-1", "select from pg_stat_activity where wait_event = 'PgSleep'")).length > 0;
@@ -158,7 +158,7 @@ test("an interrupted restore leaves the current database as it was; after a fail
   await cluster.container("pg-1").handle.start();
   await cluster.paste(/To undo this: (.*)/.exec(stderr)![1]!);
   expect(await sql("synapse", "table event")).toBe("1\n3");
-  await cluster.sql("pg-2", "alter role postgres reset test.wait");
+  await cluster.sql("pg-2", "alter role all reset test.wait");
   await cluster.up();
   await cluster.run("switchover", "--to", "pg-1");
   expect((await names()).toSorted()).toEqual(before);

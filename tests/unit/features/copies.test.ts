@@ -15,7 +15,7 @@ const column = (name: string, more: Partial<Column> = {}): Column => ({
 });
 const number = { type: "int4", baseType: "int4", category: "N" };
 const table = (name: string, columns: readonly Column[], more: Partial<Table> = {}): Table => ({
-  ...{ name, sql: `public.${name}`, alias: name, isPartitioned: false, isView: false, isUnlogged: false },
+  ...{ name, sql: `public.${name}`, alias: name, owner: "app", isPartitioned: false, isView: false, isUnlogged: false },
   ...{ columns, parts: [], partitionKey: [], uniqueColumns: [], constraints: [], foreignKeys: [], ...more },
 });
 
