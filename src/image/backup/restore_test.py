@@ -26,7 +26,19 @@ from wal import SEGMENT, position, target_timeline
 # Where the copies go: the mount of `backups.restoreTest.folder`, or else the container's volume.
 DECLARED_FOLDER, DEFAULT_FOLDER = "/var/lib/pgbackrest/scratch", "/var/lib/pgbackrest/proof"
 # Limits on the tables whose rows are counted. They are counted on the primary too, which must not take minutes.
-MAX_TABLES, MAX_TABLE_BYTES = 5, 10 * 2**30
+MAX_TABLES, MAX_TABLE_BYTES = 5, 4 * 2**30
+# The largest tables, each with its narrowest column. Skips exclusively locked tables: such a lock may be held for long, and by a forgotten
+# prepared transaction forever.
+COUNTED_TABLES = f"""select name, quote_ident(attname) from (
+    select format('%I.%I', nspname, relname) as name, attname, case
+        when c.oid in (select relation from pg_locks where mode = 'AccessExclusiveLock') then 0
+        when attlen < 0 and pg_relation_size(c.oid) > 0 then pg_table_size(c.oid)
+        else pg_relation_size(c.oid) end as size
+    from pg_class c join pg_namespace n on n.oid = relnamespace, lateral (
+        select attname, attlen from pg_attribute where attrelid = c.oid and attnum > 0 and not attisdropped and attgenerated = ''
+        order by attlen < 0, attlen, attnum limit 1) narrowest
+    where relkind = 'r' and relpersistence = 'p' and nspname !~ '^(pg_|information_schema)') found
+    where size between 1 and {MAX_TABLE_BYTES} order by size desc, name limit {MAX_TABLES}"""
 
 
 class RestorePoint(NamedTuple):
@@ -38,6 +50,8 @@ class RestorePoint(NamedTuple):
     database: str
     # Rows by table.
     rows: dict[str, int]
+    # By table, the column that is read to count them.
+    columns: dict[str, str]
     # Whether no transaction was writing, so that the counts are exact.
     was_idle: bool
 
@@ -143,8 +157,8 @@ def restore_copy(stanza: str, backup: dict[str, Any], point: RestorePoint, log: 
 def compare_rows(point: RestorePoint) -> None:
     wrong = []
     for table, rows in point.rows.items():
-        # Not as the superuser, just as on the primary: an index may call functions of its owner.
-        present = int(query_restored(point.database, f"select count(*) from {table}", user="backup")[0])
+        count = f"copy {table} ({point.columns[table]}) to '/dev/null';\n\\echo :ROW_COUNT"
+        present = int(query_restored(point.database, count)[0])
         if abs(present - rows) > (0 if point.was_idle else 1000 + rows // 100):
             wrong.append(f"{table} has {present} rows instead of {rows}")
     if wrong:
@@ -209,19 +223,16 @@ def create_restore_point(stanza: str) -> RestorePoint:
         if attempt < 99:
             connection.rollback()
             time.sleep(0.05)
-    # Skips exclusively locked tables: such a lock may be held for long, and by a forgotten prepared transaction forever.
-    tables = first_column(
-        connection,
-        f"""select name from (
-        select format('%I.%I', nspname, relname) as name, case
-            when pg_class.oid in (select relation from pg_locks where mode = 'AccessExclusiveLock') then 0
-            else pg_relation_size(pg_class.oid) end as size
-        from pg_class join pg_namespace n on n.oid = relnamespace
-        where relkind = 'r' and relpersistence = 'p' and nspname !~ '^(pg_|information_schema)') found
-        where size between 1 and {MAX_TABLE_BYTES} order by size desc, name limit {MAX_TABLES}""",
-    )
-    counts = {table: first_column(connection, f"select count(*) from {table}")[0] for table in tables}
+    cursor = connection.cursor()
+    cursor.execute(COUNTED_TABLES)
+    columns: dict[str, str] = dict(cursor.fetchall())
+    counts: dict[str, int] = {}
+    with open(os.devnull, "wb") as nowhere:
+        for table, column in columns.items():
+            # Not `count(*)`: planning a query runs the functions in the table's indexes, with this role's rights.
+            cursor.copy_expert(f"copy {table} ({column}) to stdout", nowhere)
+            counts[table] = cursor.rowcount
     (timeline,) = first_column(other, "select left(pg_walfile_name(pg_current_wal_lsn()), 8)")
     connection.close()
     other.close()
-    return RestorePoint(name, int(timeline, 16), position(lsn) // SEGMENT, database, counts, was_idle)
+    return RestorePoint(name, int(timeline, 16), position(lsn) // SEGMENT, database, counts, columns, was_idle)

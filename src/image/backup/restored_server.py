@@ -26,7 +26,8 @@ HOST_OPTION = f"--host={SOCKETS}"
 os.environ["PGOPTIONS"] = " ".join(
     f"-c {setting}"
     for setting in (
-        "search_path=",
+        "search_path=pg_catalog,pg_temp",
+        "role=none",
         "client_encoding=UTF8",
         "default_transaction_read_only=off",
         "statement_timeout=0",
@@ -152,9 +153,9 @@ def stop(server: Server) -> None:
     shutil.rmtree(SOCKETS, ignore_errors=True)
 
 
-def query_restored(database: str, query: str, user: str = "postgres") -> list[str]:
+def query_restored(database: str, query: str) -> list[str]:
     """Runs SQL on the restored server, and returns the lines of the result."""
-    environment = {**os.environ, "PGDATABASE": database, "PGUSER": user}
+    environment = {**os.environ, "PGDATABASE": database, "PGUSER": "postgres"}
     return run("psql", "-XAtq", HOST_OPTION, "-v", "ON_ERROR_STOP=1", input=query, env=environment).splitlines()
 
 

@@ -34,7 +34,10 @@ class RestoredCopy(unittest.TestCase):
         backup = {"archive": {"start": "0" * 7 + "1" + "0" * 16}, "info": {"size": 1}}
         with mock.patch.multiple(restore_test, **replaced):
             restore_test.restore_copy(
-                "shop", backup, RestorePoint("point", 1, 3, "app", {"orders": 200_000}, quiet), mock.Mock()
+                "shop",
+                backup,
+                RestorePoint("point", 1, 3, "app", {"orders": 200_000}, {"orders": "id"}, quiet),
+                mock.Mock(),
             )
 
     def test_has_exactly_as_many_if_no_client_wrote(self) -> None:
