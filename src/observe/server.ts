@@ -42,6 +42,8 @@ export interface Server {
   /** Rules in pg_hba.conf that allow a login without TLS or without SCRAM. */
   readonly looseRules: readonly string[];
   readonly superusers: readonly string[];
+  /** The superusers without LOGIN, and the roles that are members of a superuser. */
+  readonly indirectSuperusers: readonly string[];
   /** `ALTER … RESET` targets that override synchronous_commit, with the value. */
   readonly commitOverrides: readonly { readonly target: string; readonly value: string }[];
   readonly checksumFailures: number;
@@ -157,6 +159,8 @@ select json_build_object(
     select format('line %s: %s %s', line_number, type, auth_method) from pg_hba_file_rules
       where auth_method not in ('reject', 'peer', 'cert', 'scram-sha-256')
         or type not in ('local', 'hostssl') and auth_method <> 'reject'`)},
+  'indirectSuperusers', ${jsonValues(`select rolname from pg_roles r where rolsuper and not rolcanlogin
+    or not rolsuper and oid in (select member from pg_auth_members join pg_roles g on g.oid = roleid where g.rolsuper)`)},
   'superusers', ${jsonValues("select rolname from pg_roles where rolsuper and rolcanlogin and rolname <> 'postgres'")},
   'commitOverrides', ${jsonRows(`
     select case when setrole = 0 and setdatabase <> 0 then format('database %I', datname)

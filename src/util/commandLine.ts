@@ -46,7 +46,11 @@ export function psqlCommand(psql: string, database: string, statements: readonly
   const isPlainName = /^\w+$/.test(database);
   const name = isPlainName ? database : `'${database.replaceAll(/[\\']/g, "\\$&")}'`;
   const target = isPlainName && options === undefined ? name : `dbname=${name}${options ?? ""}`;
-  return [psql, "-d", shellWord(target), ...statements.map((each) => `-c ${shellWord(each)}`)].join(" ");
+  // A database's owner chooses its search_path, and can so replace the built-in functions that a superuser calls.
+  const callsBuiltIn =
+    database !== "postgres" && statements.some((each) => /\bselect (?!postgres_cluster\.)/.test(each));
+  const all = callsBuiltIn ? ["set search_path = pg_catalog", ...statements] : statements;
+  return [psql, "-d", shellWord(target), ...all.map((each) => `-c ${shellWord(each)}`)].join(" ");
 }
 
 const shellWord = (text: string) => (/^[\w-]+$/.test(text) ? text : shellQuote(text));

@@ -35,7 +35,7 @@ export async function ensureExtensions(
   for (const each of extensions.filter((name) => !installed.includes(name))) {
     // In `public`, where applications expect it, not in whichever schema is first in the search_path. `if not exists`: an earlier
     // extension may have created this one as a dependency.
-    const create = `${ensurePublicSchema}; set search_path = public; create extension if not exists ${pg.escapeIdentifier(each)} cascade`;
+    const create = `${ensurePublicSchema}; set local search_path = public; create extension if not exists ${pg.escapeIdentifier(each)} cascade`;
     const absent = {
       name: `extension ${each} in ${database}`,
       isDeclaredIn: ({ databases }: ClusterSpec) =>

@@ -91,6 +91,15 @@ function examineAccess(evidence: Evidence, node: string, server: Server): Findin
     const remedy = psqlCommand(psqlOnPrimary(evidence.plan, node), "postgres", statements);
     return fail("access", `superusers that can log in over the network: ${names}`, remedy, node);
   }
+  if (server.indirectSuperusers.length > 0 && !server.standby) {
+    const detail = `superusers, or their members, that the cluster did not create: ${server.indirectSuperusers.join(", ")}`;
+    return note(
+      "access",
+      detail,
+      "if no operator created them, treat the cluster as compromised: see SECURITY.md",
+      node,
+    );
+  }
   return pass("access", "only with TLS and SCRAM", node);
 }
 

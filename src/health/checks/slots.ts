@@ -91,7 +91,7 @@ function activeSlotRemedy({ plan }: Evidence, name: string, primary: string): st
   if (name.startsWith(subscriberSlotPrefix))
     return "its subscriber is connected but behind. If it reports an error, fix that first; otherwise raise the limit";
   const database = plan.slots.find((slot) => slot.name === name)?.database ?? plan.database;
-  const message = `${psqlOnPrimary(plan, primary)} -d ${database} -c "select pg_logical_emit_message(true, 'heartbeat', '')"`;
+  const message = `${psqlOnPrimary(plan, primary)} -d ${database} -c "select pg_catalog.pg_logical_emit_message(true, 'heartbeat', '')"`;
   return `its CDC client is connected, but has not confirmed its position for a long time. If the tables that it captures are idle, a few changes, minutes apart, let it advance. For Debezium: \`for _ in 1 2 3; do ${message}; sleep 120; done\`. A heartbeat does this automatically (docs/how-to/applications.md)`;
 }
 

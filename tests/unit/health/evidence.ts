@@ -66,6 +66,7 @@ export function evidenceOf(plan: ClusterPlan, changes: Readonly<Record<string, P
       dynamicConfiguration: settings,
       looseRules: [],
       superusers: [],
+      indirectSuperusers: [],
       commitOverrides: [],
       checksumFailures: 0,
       countsSince: 0,

@@ -22,7 +22,7 @@ function remedyOf(slot: { readonly name: string; readonly status: string; readon
 test("the remedy for a CDC slot depends on whether it is lost, and whether its client is connected", () => {
   const slot = { name: "debezium", status: "extended", active: true };
   expect(remedyOf(slot)).toContain(
-    `npm run psql -- --stack unit --superuser -- -d shop -c "select pg_logical_emit_message(true, 'heartbeat', '')"`,
+    `npm run psql -- --stack unit --superuser -- -d shop -c "select pg_catalog.pg_logical_emit_message(true, 'heartbeat', '')"`,
   );
   expect(remedyOf({ ...slot, active: false })).toMatch(/^start its CDC client soon/);
   const drop = `npm run psql -- --stack unit --superuser --node pg-1 -- -d postgres -c "select pg_drop_replication_slot('debezium')"`;
