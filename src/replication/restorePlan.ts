@@ -46,7 +46,7 @@ export function planRestore(
   const byId = new Map(entries.map((entry) => [entry.id, entry]));
   const roleOf = (entry: ArchiveEntry) => {
     if (inertTypes.test(entry.type) || hasOnlyQuotedCode(entry)) return undefined;
-    // Only the table's owner may create statistics, whoever owns those.
+    // Only the table's owner may create statistics, even if another role owns them.
     const table = entry.type === "STATISTICS" ? entry.dependencies.map((id) => byId.get(id)).find(isTable) : undefined;
     const { owner } = table ?? entry;
     if (!owner) throw new Error(`the dump names no owner for ${entry.type} ${entry.name}`);

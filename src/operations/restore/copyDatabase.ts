@@ -44,7 +44,7 @@ pg_restore -L <(printf '%s\\n' "\${@:2}") -f - ${dump} | LC_ALL=C sed "0,/^SELEC
 
 /** With a user in `$2`, the first line of stdin is its password. The first line of stdout says that psql has connected. */
 const receiveScript = `${psqlSession}; PGOPTIONS+=" -c statement_timeout=0"
-if [ -n "$2" ]; then read -r PGPASSWORD; export PGPASSWORD PGUSER=$2 PGHOST=127.0.0.1 PGSSLMODE=require PGOPTIONS=; fi
+if [ -n "$2" ]; then read -r PGPASSWORD; export PGPASSWORD PGUSER=$2 PGHOST=127.0.0.1 PGSSLMODE=require PGOPTIONS="-c client_encoding=UTF8"; fi
 PGDATABASE=$1 psql -Xq -v ON_ERROR_STOP=1 -o /dev/null -c '\\echo connected' -f - < <(zstd -dq) && wait $! && echo received`;
 
 async function openReceiver(primary: Container, database: string, login?: DelegateLogin): Promise<Streams> {
