@@ -49,7 +49,6 @@ async function onOldNode(plan: ClusterPlan, container: string, work: (client: Cl
     new Container(container),
     async (client) => {
       if (!(await client.query(hasOldMetadata)).rows[0].found) return;
-      await client.query(`alter schema postgres_cluster owner to ${pg.escapeIdentifier(plan.owner)}`);
       await installLogicalSchema(client, plan.owner);
       await work(client);
     },
