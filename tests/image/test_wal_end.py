@@ -60,6 +60,8 @@ class RealWal(unittest.TestCase):
         for archived_at, expected in ((1, None), (3, WalEnd(2, 0))):  # at 1, timeline 2 was abandoned
             archive[""]["00000002.history"] = {"time": archived_at}
             self.assertEqual(find(current), expected)
+        ends = (current, WalEnd(1, current.position + SEGMENT))
+        self.assertEqual([newer_wal.has_segment_of({}, end) for end in ends], [True, False])
 
     def test_a_rewind_finds_the_commits_after_the_divergence(self) -> None:
         ends = [self.commit(), self.flushed_after("select pg_switch_wal()"), self.commit(SEGMENT), self.commit()]

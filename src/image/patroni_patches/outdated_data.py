@@ -17,7 +17,7 @@ from data_directory import is_damaged_clone, is_unstarted_copy
 from etcd_gateway import decode
 from files import read_text, write_text
 from monotonic_clock import clock
-from newer_wal import find_newer_wal
+from newer_wal import find_newer_wal, has_segment_of
 from patroni.dcs import slot_name_from_member_name
 from patroni.exceptions import DCSError
 from programs import Failure
@@ -54,6 +54,7 @@ class ArchiveComparison:
         self.has_response = False
         self.finished = threading.Event()
         self.newer: WalEnd | None = None
+        self.has_current_segment = False
 
     def is_awaited(self) -> bool:
         return not self.finished.is_set() and time.monotonic() < self.deadline
@@ -85,6 +86,7 @@ class ArchiveComparison:
             return None
         if self.is_awaited() and not self.has_response:
             self.has_response, self.deadline = True, time.monotonic() + COMPARISON_TIMEOUT
+        self.has_current_segment = has_segment_of(stanza_info, self.end)
         # The placeholders of `promotion` have no ancestors.
         return find_newer_wal(stanza_info, self.end, lambda timeline: bool(local_history(timeline).ancestors))
 
@@ -219,7 +221,8 @@ class OutdatedData:
 
     def recover(self, recover: Callable[[], str]) -> str:
         """Wraps `Ha.recover`, which starts the server. Its crash recovery in single-user mode would extend an outdated
-        copy's WAL to the next segment, which hides what is missing. As a standby, the server replays without writing."""
+        copy's WAL to the next segment. That hides what is missing, and a restore would read the archive's other file of
+        that name. As a standby, the server replays without writing."""
         if self.outdated and self.outdated.kind == "damaged":
             refusal = self.ha.reinitialize()
             return f"not starting on a damaged clone: {refusal or 'cloning this node again'}"
@@ -246,5 +249,4 @@ class OutdatedData:
         """For an old primary. One that has only missed a failover needs its crash recovery, to be rewound."""
         if self.outdated and self.outdated.kind == "position":
             return True
-        archive = self.archive
-        return bool(archive and archive.newer and archive.newer.timeline == archive.end.timeline)
+        return self.archive is not None and self.archive.has_current_segment

@@ -28,6 +28,12 @@ def find_newer_wal(stanza_info: dict[str, Any], end: WalEnd, is_own: Callable[[i
     return last_commit_after(stanza_info["name"], end, segments) if segments else None
 
 
+def has_segment_of(stanza_info: dict[str, Any], end: WalEnd) -> bool:
+    """Whether the archive has the complete file in which a node would write next, or a later one of its timeline."""
+    newest = last_archived(stanza_info, lambda each: each == end.timeline)
+    return newest is not None and newest.position // SEGMENT >= end.position // SEGMENT
+
+
 def last_archived(stanza_info: dict[str, Any], counts: Callable[[int], bool]) -> WalEnd | None:
     """The start of the last file of the timeline that was archived to last; position 0 if it has only a history file. That
     is not the highest timeline if a standby was promoted by mistake while its primary kept writing."""

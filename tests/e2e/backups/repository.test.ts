@@ -81,6 +81,7 @@ test("the machine is reverted to a snapshot, but not the repository: only an ope
   await job.container.run(["cp", "-a", "/disks/.", "/snapshot"]);
   await Promise.all(all.map(({ handle }) => handle.unpause()));
 
+  await insert("rolled back"); // completes the WAL file that is unfinished in the snapshot
   await cluster.run("switchover");
   await insert("rolled back");
   await insert("rolled back");
