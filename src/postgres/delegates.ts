@@ -87,9 +87,12 @@ export async function setDelegatePassword(client: Client, user: string): Promise
   return { user, password };
 }
 
+/** The start of the names that `create_delegate` in asOwner.sql chooses. */
+export const delegatePrefix = "postgres_cluster_as_";
+
 /** Drops the delegates of a failed restore. A delegate has a privilege on its database for as long as that exists. */
 export async function dropUnusedDelegates(client: Client): Promise<void> {
   const { rows } = await client.query(`select rolname from pg_roles
-    where rolname ~ '^postgres_cluster_as_[0-9a-f]{32}$' and oid not in (select refobjid from pg_shdepend)`);
+    where rolname ~ '^${delegatePrefix}[0-9a-f]{32}$' and oid not in (select refobjid from pg_shdepend)`);
   for (const { rolname } of rows) await client.query(`drop role if exists ${rolname}`);
 }

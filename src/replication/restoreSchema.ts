@@ -18,6 +18,8 @@ export interface RestoreOptions {
   readonly target: Client;
   readonly entries: readonly ArchiveEntry[];
   readonly keepsTablespaces?: boolean;
+  /** `source` is a backup of `target`'s server, so a superuser there may no longer be one. */
+  readonly isFromBackup?: boolean;
   /** The search_path under which constraints are validated. */
   readonly searchPath?: string;
   /** Further settings for all statements. */
@@ -53,7 +55,9 @@ export async function withSchemaRestore(
 ): Promise<void> {
   const { source, target } = options;
   const privileges = await source.query(readFileSync(new URL("neededPrivileges.sql", import.meta.url), "utf8"));
-  const superusers = await source.query("select rolname from pg_roles where rolsuper");
+  const superusers = await (options.isFromBackup ? target : source).query(
+    "select rolname from pg_roles where rolsuper",
+  );
   // No schema of the archive can have this name.
   const schema = `postgres_cluster_${randomBytes(8).toString("hex")}`;
   await target.query(`create schema ${schema}; ${asOwnerSql(schema)}`);

@@ -2,6 +2,7 @@ import { type Address, allHosts, hostAndPort, isMultiHost, type Service } from "
 import type { ClusterSpec, NodeSpec } from "../../model/clusterSpec.ts";
 import { allowedNetworks } from "../../model/guarantees.ts";
 import { paths } from "../../model/paths.ts";
+import { delegatePrefix } from "../../postgres/delegates.ts";
 import { asYaml } from "../../util/yaml.ts";
 
 /** Patroni's local configuration, the same on every node. The dynamic configuration cannot override it. */
@@ -107,8 +108,6 @@ export const hasClientPoolers = ({ clientHosts, pooling }: ClusterSpec): boolean
 
 /** The role with which the nodes of an upgrade read the cluster that they replicate from. It exists only during the upgrade. */
 export const upgradeRole = "postgres_cluster_upgrade";
-/** The start of the names that `create_delegate` in asOwner.sql chooses. */
-const delegatePrefix = "postgres_cluster_as_";
 
 const fixedParameters = {
   unix_socket_directories: paths.socketDirectory,

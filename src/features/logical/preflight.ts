@@ -49,10 +49,10 @@ const publishedTo = ({ logical }: ClusterPlan, node: string): PublicationSpec[] 
 
 /** A subscriber that starts with an empty volume is a new database, whose WAL does not fit the backups of a removed one of its name. */
 const reusedName = editGuard("whether a new subscriber has the name of earlier backups", async ({ applied, plan }) => {
-  if (!plan.logical || !plan.backups) return pass();
-  const reachable = await withoutUnreachableNodes(plan);
   const isNew = ({ name, replicatesFrom }: ScopePlan) =>
     !replicatesFrom && applied.plan.scopes.every((each) => each.name !== name);
+  if (!plan.logical || !plan.backups || !plan.scopes.some(isNew)) return pass();
+  const reachable = await withoutUnreachableNodes(plan);
   for (const { name, stanza, nodes } of reachable.scopes.filter(isNew)) {
     const { volume } = containerPlanOf(plan, nodes[0]!).volumeMount!;
     if (await containerOf(plan, nodes[0]!).engine.getVolume(volume).inspect().catch(ignoreNotFound)) continue;
@@ -60,7 +60,7 @@ const reusedName = editGuard("whether a new subscriber has the name of earlier b
     const unreachable = await findUnreachableHosts(applied.plan);
     for (const each of repositoryContainers(applied.plan)) {
       const container = containerOf(applied.plan, each);
-      // This `up` may be the repair of a repository, and its verification finds the same conflict.
+      // A repository that cannot be read refuses nothing: this `up` may be its repair, and the verification finds the same conflict.
       if (unreachable.has(containerPlanOf(applied.plan, each).host) || !(await container.inspect())?.State.Running)
         continue;
       const { stdout } = await container.exec(["pgbackrest", "repo-ls", `archive/${stanza}`]);

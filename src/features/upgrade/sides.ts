@@ -115,6 +115,9 @@ export const slotPrefix = "postgres_cluster_upgrade_";
 export const slotFor = (database: string): string =>
   `${slotPrefix}${database.replaceAll(/[^a-z0-9]/g, "_").slice(0, 28)}_${hash("sha256", database).slice(0, 8)}`;
 
+/** A database's owner could set an encoding such as SJIS, in which psql takes a quote or backslash for part of a character. */
+export const pinnedEncoding = { client_encoding: "UTF8" };
+
 /** Opens the client tools of the newer version, because they refuse a newer server. They log in as the upgrade's superuser. */
 export async function openClientTools({ from, to, database }: Link): Promise<ClientTools> {
   const { plan, container } = from.version > to.version ? from : to;
@@ -125,11 +128,11 @@ export async function openClientTools({ from, to, database }: Link): Promise<Cli
   ]);
   const tools = await ClientTools.open(plan.stack, info!.Config.Image, plan.network, to.container.engine);
   const files = { sslcert: certificate!, sslkey: certificate!, sslrootcert: ca! };
-  await tools.define("source", from.conninfo(database, upgradeRole, [from.node]), files);
+  await tools.define("source", { ...from.conninfo(database, upgradeRole, [from.node]), ...pinnedEncoding }, files);
   // The copy need not wait for standbys: the cutover waits for them before it admits clients.
   await tools.define(
     "target",
-    { ...to.conninfo(database, upgradeRole, [to.node]), options: "-c synchronous_commit=local" },
+    { ...to.conninfo(database, upgradeRole, [to.node]), ...pinnedEncoding, options: "-c synchronous_commit=local" },
     files,
   );
   return tools;

@@ -18,6 +18,7 @@ import { inParallel } from "../../util/inParallel.ts";
 import { startMeter } from "../../util/meter.ts";
 import type { Progress } from "../../util/progress.ts";
 import { UserError } from "../../util/userError.ts";
+import { stagingLimits } from "./replaceDatabase.ts";
 
 const dump = `${paths.dataVolume}/dump`;
 
@@ -61,8 +62,8 @@ function admitLogins(primary: Container, database: string, client: Client): (log
   let previous: Promise<unknown> = Promise.resolve();
   return (login) => {
     const opening = previous.then(async () => {
-      await setLimit(-1);
-      return openReceiver(primary, database, login).finally(() => setLimit(0));
+      await setLimit(stagingLimits.open);
+      return openReceiver(primary, database, login).finally(() => setLimit(stagingLimits.closed));
     });
     previous = opening;
     return opening;
@@ -137,6 +138,7 @@ export async function copyDatabase(
     target,
     entries,
     searchPath,
+    isFromBackup: true,
     keepsTablespaces: true,
     settings: { "timescaledb.restoring": "on" },
   };

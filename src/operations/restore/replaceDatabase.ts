@@ -77,6 +77,9 @@ export async function replaceDatabase(
   }
 }
 
+/** The connection limits of an unfinished copy, by which it is recognized. */
+export const stagingLimits = { closed: 0, open: 2 ** 31 - 1 };
+
 /** A row of pg_database. */
 export interface DatabaseState {
   readonly name: string;
@@ -95,7 +98,7 @@ export function describeFailedCopy(
   );
   if (previous) return `${database} was restored nevertheless. Its previous contents are in the database ${aside}.`;
   // With another limit, that database is not a copy of ours.
-  if (copy?.limit !== 0) return "Nothing was changed.";
+  if (!copy || !Object.values(stagingLimits).includes(copy.limit)) return "Nothing was changed.";
   const undo = [`drop database ${pg.escapeIdentifier(staging)} with (force)`];
   const isClosed = current?.allowsConnections === false;
   if (isClosed) undo.push(`alter database ${pg.escapeIdentifier(database)} allow_connections true`);

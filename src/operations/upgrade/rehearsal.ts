@@ -3,6 +3,7 @@ import { JobContainer } from "../../docker/job.ts";
 import { restoreTemporaryCopy } from "../../features/backups/temporaryCopy.ts";
 import { publish, schema } from "../../features/upgrade/publish.ts";
 import type { Side } from "../../features/upgrade/sides.ts";
+import { pinnedEncoding } from "../../features/upgrade/sides.ts";
 import { paths } from "../../model/paths.ts";
 import { startIsolatedServer } from "../../postgres/isolatedServer.ts";
 import { Server } from "../../postgres/server.ts";
@@ -61,7 +62,13 @@ export async function rehearse(live: Side, version: number, image: string, progr
     );
   for (const database of await from.databases()) {
     for (const side of ["source", "target"] as const)
-      await tools.define(side, { host: addresses[side], dbname: database, user: upgradeRole, sslmode: "disable" });
+      await tools.define(side, {
+        host: addresses[side],
+        dbname: database,
+        user: upgradeRole,
+        sslmode: "disable",
+        ...pinnedEncoding,
+      });
     try {
       const { copyMs, pauseMs } = await progress.step(`Rehearsal: copying ${database}`, (update) =>
         timeCopy({ from, to, database }, tools, update),
