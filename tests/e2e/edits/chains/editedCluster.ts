@@ -145,8 +145,10 @@ export class EditedCluster {
     const up = await this.command({ file, by }, "up");
     if (up.exitCode === 0) throw new Error("`up` has applied an edit that the preview had refused");
     if (!isDeepStrictEqual(before, await describe())) throw new Error("a refused `up` has changed the cluster");
+    // An interrupted run may have left the cluster stopped, which is a reason to refuse, with a remedy.
+    const failedCheck = isSettled ? /Cannot check/ : /Cannot check(?!.*\s+What to do:)/;
     for (const { stdout, stderr } of [preview, up])
-      if (!/Nothing was changed|`up` refuses this/.test(stdout + stderr) || /Cannot check/.test(stdout + stderr))
+      if (!/Nothing was changed|`up` refuses this/.test(stdout + stderr) || failedCheck.test(stdout + stderr))
         this.faults.push("a command has failed without refusing the edit");
     return "refused";
   }
