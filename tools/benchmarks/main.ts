@@ -32,8 +32,8 @@ import { subscriberContestants } from "./subscriber.ts";
 import { throughputContestants } from "./throughput.ts";
 import { copyContestants, pauseContestants, upgradeLatencyContestants } from "./upgrade.ts";
 
-/** Ours is compared with each of the two manual methods, so the faster one decides. */
-const newSubscriberTargets = ["create subscription", "pg_createsubscriber"].map((over) => ({
+/** Ours is compared with the two manual methods and the last release, so the fastest decides. */
+const newSubscriberTargets = ["create subscription", "pg_createsubscriber", lastRelease].map((over) => ({
   of: "ours",
   over,
   atMost: 1.1,
@@ -189,7 +189,10 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   "upgrade-copy": {
     title: "1 GB from 17 to 18 (ours: every row compared)",
     unit: "s",
-    targets: [{ of: "npm run upgrade", over: "pg_dump | pg_restore", atMost: 1.2 }],
+    targets: [
+      { of: "npm run upgrade", over: "pg_dump | pg_restore", atMost: 1.2 },
+      { of: "npm run upgrade", over: lastRelease, atMost: 1.1 },
+    ],
     contestants: copyContestants,
   },
   "upgrade-burden": {

@@ -7,8 +7,9 @@ import { publisherConninfo, subscriptionName } from "../../src/features/logical/
 import { internalHostName, paths } from "../../src/model/paths.ts";
 import { withConnection } from "../../src/postgres/connections.ts";
 import { waitForCatchUp } from "../../src/replication/subscription.ts";
+import { checkOut } from "../../tests/support/checkOut.ts";
 import { freePorts, TestCluster } from "../../tests/support/cluster.ts";
-import { measureSeconds, type Run } from "./run.ts";
+import { lastRelease, measureSeconds, type Run } from "./run.ts";
 
 /** Four tables of a shop, with keys, indexes and text that does not compress away. */
 export const shopSchema = `
@@ -39,10 +40,26 @@ export const insertShopRows = (customers: number) => `
  * streaming and all commits have been applied. Starting an empty server with the schema is not timed.
  */
 export async function subscriberContestants(resources: AsyncDisposableStack, sizeMb: number): Promise<readonly Run[]> {
+  const { cluster, addSubscriber } = await startPublisher(resources, sizeMb);
+  const released = await startPublisher(resources, sizeMb, lastRelease);
+  return [
+    addSubscriber,
+    released.addSubscriber,
+    () => timeCreateSubscription(cluster),
+    () => timePgCreatesubscriber(cluster),
+  ];
+}
+
+async function startPublisher(
+  resources: AsyncDisposableStack,
+  sizeMb: number,
+  revision?: string,
+): Promise<{ cluster: TestCluster; addSubscriber: Run }> {
   const port = await freePorts();
   const nodes = [{ name: "pg-1" }, { name: "pg-2", port }];
   const cluster = resources.use(await TestCluster.create({ mode: "logical", nodes, publisher: "pg-1" }));
-  await cluster.start();
+  if (revision) checkOut(cluster, revision);
+  await cluster.up();
   await cluster.sql("pg-1", `set role app; ${shopSchema}`, "app");
   const size = async () =>
     Number((await cluster.sql("pg-1", "select pg_database_size('app') / 1000000 as size", "app"))[0]!.size);
@@ -59,7 +76,7 @@ export async function subscriberContestants(resources: AsyncDisposableStack, siz
   await cluster.up();
 
   let added = 2;
-  const ours = async () => {
+  const addSubscriber = async () => {
     // A new name each time: the arbiter remembers previous nodes.
     const node = `pg-${++added}`;
     cluster.configure({ nodes: [...nodes, { name: node, port: port + 1 }], publications: publications([node]) });
@@ -82,9 +99,10 @@ export async function subscriberContestants(resources: AsyncDisposableStack, siz
     cluster.configure({ nodes, publications: publications([]) });
     await cluster.up();
     await engineAt().getVolume(`${cluster.name}-${node}-data`).remove();
-    return { ours: seconds, "  the whole `npm run up`": totalSeconds };
+    const name = revision ?? "ours";
+    return { [name]: seconds, [`  the whole \`npm run up\`, ${name}`]: totalSeconds };
   };
-  return [ours, () => timeCreateSubscription(cluster), () => timePgCreatesubscriber(cluster)];
+  return { cluster, addSubscriber };
 }
 
 const tables = ["customers", "orders", "items", "events"];

@@ -2,21 +2,24 @@ import { setTimeout as delay } from "node:timers/promises";
 import { upgradeRole } from "../../src/cluster/config/patroni.ts";
 import { catchUp, unsubscribe } from "../../src/features/upgrade/stream.ts";
 import { type Account, Witness, type WitnessOptions } from "../../src/operations/drill/witness.ts";
-import { replicateDatabases } from "../../src/operations/upgrade/replicate.ts";
+import type { replicateDatabases } from "../../src/operations/upgrade/replicate.ts";
 import { withPairs } from "../../src/operations/upgrade/steps.ts";
 import { renderConninfo } from "../../src/replication/conninfo.ts";
 import { createProgress } from "../../src/util/progress.ts";
-import { freePorts, startCluster, type TestCluster } from "../../tests/support/cluster.ts";
+import { checkOut } from "../../tests/support/checkOut.ts";
+import { freePorts, TestCluster } from "../../tests/support/cluster.ts";
 import { provideDebian } from "../../tests/support/newerDebian.ts";
 import { leaderOf, outputOf, psql } from "../../tests/support/upgrading.ts";
-import { measureSeconds, type Run } from "./run.ts";
+import { lastRelease, measureSeconds, type Run } from "./run.ts";
 import { insertShopRows, shopSchema } from "./subscriber.ts";
 
 /** Starts two nodes on PostgreSQL 17, and two on 18 that replicate from them. */
-async function startUpgrade(resources: AsyncDisposableStack): Promise<TestCluster> {
+async function startUpgrade(resources: AsyncDisposableStack, revision?: string): Promise<TestCluster> {
   await provideDebian(18);
   const config = { nodes: [{ name: "pg-1" }, { name: "pg-2" }], pooling: { port: await freePorts() } };
-  const cluster = resources.use(await startCluster("quorum", config));
+  const cluster = resources.use(await TestCluster.create({ mode: "quorum", ...config }));
+  if (revision) checkOut(cluster, revision);
+  await cluster.up();
   await cluster.run("upgrade", "--to", "18", "--no-rehearsal");
   return cluster;
 }
@@ -24,9 +27,13 @@ async function startUpgrade(resources: AsyncDisposableStack): Promise<TestCluste
 const database = "app";
 const stopReplication = ({ plan }: TestCluster) => withPairs(plan, ([pair]) => unsubscribe({ ...pair!, database }));
 
-/** The part of `upgrade --to` that leads from an empty database to running replication. */
-const copyDatabases = ({ plan }: TestCluster) =>
-  withPairs(plan, ([pair]) => replicateDatabases(pair!, createProgress()));
+/** The part of `upgrade --to` that leads from an empty database to running replication, with the code of the cluster's checkout. */
+async function copyDatabases({ plan, directory }: TestCluster): Promise<void> {
+  const load = (file: string) => import(`${directory}/src/operations/upgrade/${file}`);
+  const steps: { withPairs: typeof withPairs } = await load("steps.ts");
+  const replicate: { replicateDatabases: typeof replicateDatabases } = await load("replicate.ts");
+  await steps.withPairs(plan, ([pair]) => replicate.replicateDatabases(pair!, createProgress()));
+}
 
 /** Waits until earlier work is flushed to disk and its WAL is archived, on both sides. */
 async function awaitIdle(cluster: TestCluster): Promise<void> {
@@ -39,8 +46,12 @@ async function awaitIdle(cluster: TestCluster): Promise<void> {
   }
 }
 
-async function startFilledUpgrade(resources: AsyncDisposableStack, bytes: number): Promise<TestCluster> {
-  const cluster = await startUpgrade(resources);
+async function startFilledUpgrade(
+  resources: AsyncDisposableStack,
+  bytes: number,
+  revision?: string,
+): Promise<TestCluster> {
+  const cluster = await startUpgrade(resources, revision);
   await stopReplication(cluster);
   await psql(cluster, shopSchema);
   while (Number(await psql(cluster, "select pg_database_size('app')")) < bytes)
@@ -81,18 +92,19 @@ export async function copyContestants(resources: AsyncDisposableStack): Promise<
   const address = await withPairs(cluster.plan, async ([pair]) =>
     renderConninfo(pair!.to.conninfo("hand", upgradeRole)),
   );
-  const target = await leaderOf(cluster, "followers");
-  const contestant = (name: string, created: string, work: () => Promise<unknown>) => async () => {
-    await awaitIdle(cluster);
+  const released = await startFilledUpgrade(resources, 1e9, lastRelease);
+  const contestant = (name: string, on: TestCluster, created: string, work: () => Promise<unknown>) => async () => {
+    await Promise.all([cluster, released].map(awaitIdle));
     const elapsed = await measureSeconds(work);
-    await stopReplication(cluster);
-    await cluster.sql(target, `drop database ${created} with (force)`);
+    await stopReplication(on);
+    await on.sql(await leaderOf(on, "followers"), `drop database ${created} with (force)`);
     return { [name]: elapsed };
   };
   const source = cluster.container(await leaderOf(cluster));
   return [
-    contestant("npm run upgrade", database, () => copyDatabases(cluster)),
-    contestant("pg_dump | pg_restore", "hand", () => source.run(["bash", "-ec", manualScript, address])),
+    contestant("npm run upgrade", cluster, database, () => copyDatabases(cluster)),
+    contestant(lastRelease, released, database, () => copyDatabases(released)),
+    contestant("pg_dump | pg_restore", cluster, "hand", () => source.run(["bash", "-ec", manualScript, address])),
   ];
 }
 
