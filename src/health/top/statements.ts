@@ -1,4 +1,5 @@
 import type { Client } from "pg";
+import { findStatementsView } from "../../postgres/statStatements.ts";
 
 /** One statement's totals, since the statistics were last reset. */
 export interface StatementTotals {
@@ -20,19 +21,17 @@ export interface BusiestStatements {
 
 /** The statements of all databases with the most execution time. Undefined if the client's database lacks pg_stat_statements. */
 export async function readStatements(client: Client, limit: number): Promise<BusiestStatements | undefined> {
-  const installed = await client.query(`select extnamespace::regnamespace::text as schema from pg_extension
-    where extname = 'pg_stat_statements' and current_setting('shared_preload_libraries') ~ 'pg_stat_statements'`);
-  const schema: string | undefined = installed.rows[0]?.schema;
-  if (schema === undefined) return undefined;
-  const { rows: list } = await client.query(
+  const readTotals = await findStatementsView(client, "pg_stat_statements");
+  const readInfo = await findStatementsView(client, "pg_stat_statements_info");
+  if (!readTotals || !readInfo) return undefined;
+  const list = await readTotals<StatementTotals>(
     `select datname as database, rolname as role, coalesce(query, '') as query, calls::float8, rows::float8,
             total_exec_time / 1000 as "totalSeconds", coalesce(total_exec_time / nullif(sum(total_exec_time) over (), 0), 0) as share
-       from ${schema}.pg_stat_statements join pg_database d on d.oid = dbid join pg_roles r on r.oid = userid
+       from pg_stat_statements join pg_database d on d.oid = dbid join pg_roles r on r.oid = userid
       where toplevel and calls > 0 and rolname !~ '^(replicator|rewind|subscriber|backup|postgres_cluster_.*)$'
         and (datname, rolname) <> ('postgres', 'postgres')
-      order by total_exec_time desc limit $1`,
-    [limit],
+      order by total_exec_time desc limit ${limit}`,
   );
-  const { rows } = await client.query(`select stats_reset from ${schema}.pg_stat_statements_info`);
-  return { since: rows[0].stats_reset.toISOString(), list };
+  const [info] = await readInfo<{ since: Date }>("select stats_reset as since from pg_stat_statements_info");
+  return { since: info!.since.toISOString(), list };
 }

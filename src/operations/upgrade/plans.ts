@@ -1,4 +1,5 @@
 import type { Server } from "../../postgres/server.ts";
+import { findStatementsView } from "../../postgres/statStatements.ts";
 import type { ClientTools } from "../../replication/clientTools.ts";
 import { renderConninfo } from "../../replication/conninfo.ts";
 import { UserError } from "../../util/userError.ts";
@@ -11,18 +12,16 @@ export interface Statement {
 
 /** Lists the 20 statements of each database with the highest total execution time. Undefined without pg_stat_statements. */
 export async function readBusiestStatements(server: Server): Promise<readonly Statement[] | undefined> {
-  const schemaQuery = `select extnamespace::regnamespace::text from pg_extension
-    where extname = 'pg_stat_statements' and current_setting('shared_preload_libraries') ~ 'pg_stat_statements'`;
   for (const database of ["postgres", ...(await server.databases())]) {
-    const [schema] = await server.values(schemaQuery, database);
-    if (schema === undefined) continue;
+    const read = await findStatementsView(await server.client(database), "pg_stat_statements");
+    if (!read) continue;
     const query = `select database, role, query from (
         select datname as database, rolname as role, query, row_number() over (partition by dbid order by total_exec_time desc) as rank
-          from ${schema}.pg_stat_statements join pg_database d on d.oid = dbid join pg_roles r on r.oid = userid
+          from pg_stat_statements join pg_database d on d.oid = dbid join pg_roles r on r.oid = userid
          where rolcanlogin and not rolsuper and rolname !~ '^(backup|subscriber|postgres_cluster_.*)$'
            and query ~* '^(\\s|/\\*.*\\*/|--[^\\n]*)*(select|with|insert|update|delete|merge)\\M') ranked
       where rank <= 20 order by rank`;
-    return server.rows(query, database);
+    return read<Statement>(query);
   }
   return undefined;
 }

@@ -1,6 +1,8 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { Server } from "../../../../src/postgres/server.ts";
+import { findStatementsView } from "../../../../src/postgres/statStatements.ts";
 import { projectDir } from "../../../../src/util/project.ts";
 import { freePorts, type TestCluster } from "../../../support/cluster.ts";
 import { query } from "../../../support/query.ts";
@@ -37,6 +39,21 @@ describe.each(versions)("no role's code gets further rights (PostgreSQL %i)", (p
     expect((await fetch(`http://127.0.0.1:${cluster.spec.monitoring!.port}/metrics`)).status).toBe(200);
     await marked.expectOnlyOwnRights();
     await marked.expectDefiners("pg-1", "postgres", ["secret_of"]);
+  });
+
+  test("when an owner replaces the schema of pg_stat_statements between its lookup and its query", async () => {
+    await marked.runAs("app", "create schema stats");
+    await using server = new Server(cluster.container("pg-1"));
+    await server.rows("create extension pg_stat_statements schema stats", "app");
+    const read = (await findStatementsView(await server.client("app"), "pg_stat_statements"))!;
+    const count = "select sum(calls)::int as calls from pg_stat_statements";
+    expect((await read(count))[0]!.calls).toBeGreaterThan(0);
+    await marked.runAs(
+      "app",
+      "alter schema stats rename to real; create schema stats create view pg_stat_statements as select 1 / 0 as calls",
+    );
+    await expect(read(count)).rejects.toMatchObject({ code: "42883" }); // undefined_function; the planner would have divided
+    await server.rows("drop schema stats, real cascade", "app");
   });
 
   test("in a masked copy", async () => {
