@@ -246,3 +246,6 @@ export const bindMountsOf = (
   containers: readonly Pick<ContainerPlan, "folder" | "scratch">[],
 ): NonNullable<ContainerPlan["folder"]>[] =>
   containers.flatMap(({ folder = [], scratch = [] }) => [folder, scratch].flat());
+
+export const isBeingUpgraded = ({ scopes }: ClusterPlan): boolean =>
+  scopes.some(({ replicatesFrom }) => replicatesFrom);

@@ -3,6 +3,7 @@ import type { PrimaryContext, Repair, RuntimeFeature } from "../../cluster/runti
 import { closeToClients, readUpgradeState, setUpgradeState } from "../../cluster/upgradeState.ts";
 import { containerOf } from "../../docker/clusterContainers.ts";
 import type { ClusterPlan, ScopePlan } from "../../model/clusterPlan.ts";
+import { isBeingUpgraded } from "../../model/clusterPlan.ts";
 import { breaking, type Finding, fail, pass, unknown } from "../../model/finding.ts";
 import { versionOf } from "../../model/postgres/versions.ts";
 import { type Evidence, noAnswer, writableNodes } from "../../observe/evidence.ts";
@@ -105,7 +106,7 @@ async function reconcileUpgrade({ plan, scope, container, withClient }: PrimaryC
   if (scope.replicatesFrom && !entrance)
     await repair("close the replicating nodes to clients", () => withClient(closeToClients));
   await using server = new Server(container);
-  if (plan.scopes.some(({ replicatesFrom }) => replicatesFrom)) return await updateDdlCapture(server, repair);
+  if (isBeingUpgraded(plan)) return await updateDdlCapture(server, repair);
   const { rowCount } = await withClient((client) =>
     client.query(`select from pg_roles where rolname = '${upgradeRole}'`),
   );

@@ -1,4 +1,4 @@
-import { containerPlanOf } from "../../model/clusterPlan.ts";
+import { containerPlanOf, isBeingUpgraded } from "../../model/clusterPlan.ts";
 import { breaking, type Finding, fail, upRepairs } from "../../model/finding.ts";
 import type { Deployment, Evidence } from "../../observe/evidence.ts";
 
@@ -45,7 +45,7 @@ function findOutdatedFiles({ checksums }: Deployment, newest: Deployment): strin
 
 function findStaleContainers({ plan, containers }: DeploymentEvidence, names: readonly string[], image?: string) {
   // A major upgrade runs two images, and the pooler keeps its own until `update --pool`.
-  if (image === undefined || plan.scopes.some(({ replicatesFrom }) => replicatesFrom)) return [];
+  if (image === undefined || isBeingUpgraded(plan)) return [];
   return names.filter(
     (name) => !containerPlanOf(plan, name).staysConnected && (containers[name]?.image ?? image) !== image,
   );

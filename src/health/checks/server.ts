@@ -2,7 +2,7 @@ import pg from "pg";
 import { upgradeRole } from "../../cluster/config/patroni.ts";
 import { bufferMemoryRemedy, checkBufferMemory, checkShmMemory, shmMemoryRemedy } from "../../cluster/nodes/memory.ts";
 import { recloneAdvice } from "../../cluster/nodes/reclone.ts";
-import { dockerCommand, psqlOnPrimary } from "../../model/clusterPlan.ts";
+import { dockerCommand, isBeingUpgraded, psqlOnPrimary } from "../../model/clusterPlan.ts";
 import { breaking, type Finding, fail, note, pass, type Remedy, upRepairs } from "../../model/finding.ts";
 import { paths } from "../../model/paths.ts";
 import {
@@ -83,7 +83,7 @@ function examineAccess(evidence: Evidence, node: string, server: Server): Findin
     return fail("access", detail, reloadCommand(evidence, node), node);
   }
   // During an upgrade, pg_hba.conf admits the upgrade role, but only from other nodes.
-  const isUpgraded = evidence.plan.scopes.some(({ replicatesFrom }) => replicatesFrom);
+  const isUpgraded = isBeingUpgraded(evidence.plan);
   const superusers = server.superusers.filter((role) => !(isUpgraded && role === upgradeRole));
   if (superusers.length > 0 && !server.standby) {
     const names = superusers.join(", ");

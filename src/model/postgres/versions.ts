@@ -52,8 +52,11 @@ export const versionOf = ({ postgres = defaultVersion }: Versioned): number => p
 /** A node's major version, which differs from the cluster's only during a major upgrade. */
 export const versionOfNode = (cluster: Versioned, { postgres = versionOf(cluster) }: Versioned): number => postgres;
 
+/** A spec. A plan, which has `scopes`, gives a version to nodes that have the cluster's too. */
+type DeclaredNodes = { readonly nodes: readonly Versioned[]; readonly scopes?: never };
+
 /** During a major upgrade, the one version that nodes have besides the cluster's. Otherwise undefined. */
-export const otherVersionOf = ({ nodes }: { readonly nodes: readonly Versioned[] }): number | undefined =>
+export const otherVersionOf = ({ nodes }: DeclaredNodes): number | undefined =>
   nodes.find(({ postgres }) => postgres !== undefined)?.postgres;
 
 /** Whether an extension is part of every image of this PostgreSQL version. */

@@ -6,9 +6,8 @@ import { readBackups } from "../../features/backups/readBackups.ts";
 import { chooseRepository, type RepositoryName } from "../../features/backups/services.ts";
 import { restoreTemporaryCopy } from "../../features/backups/temporaryCopy.ts";
 import { heldLock, lockCluster } from "../../lock/lockCluster.ts";
-import { type ClusterPlan, clientScope } from "../../model/clusterPlan.ts";
+import { type ClusterPlan, clientScope, isBeingUpgraded } from "../../model/clusterPlan.ts";
 import { paths } from "../../model/paths.ts";
-import { otherVersionOf } from "../../model/postgres/versions.ts";
 import { withConnection } from "../../postgres/connections.ts";
 import { dropUnusedDelegates } from "../../postgres/delegates.ts";
 import { startIsolatedServer } from "../../postgres/isolatedServer.ts";
@@ -142,7 +141,7 @@ function refuseUnsupported(plan: ClusterPlan, database: string): void {
       `${database} is published, so its subscribers must be restored with it: use --in-place instead of --database.`,
     );
   }
-  if (otherVersionOf(plan))
+  if (isBeingUpgraded(plan))
     throw new UserError(
       `Stack ${stack} is being upgraded. End the upgrade first, or restore into a new stack: ${asNew}`,
     );

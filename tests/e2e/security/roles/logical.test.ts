@@ -3,9 +3,9 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { TestCluster } from "../../../support/cluster.ts";
 import { freePorts } from "../../../support/cluster.ts";
-import { MarkedCluster, versions } from "./markedCluster.ts";
+import { MarkedCluster, versionsOr } from "./markedCluster.ts";
 
-describe.each(versions)("no role's code gets further rights in mode logical (PostgreSQL %i)", (postgres) => {
+describe.each(versionsOr(17))("no role's code gets further rights in mode logical (PostgreSQL %i)", (postgres) => {
   let marked: MarkedCluster;
   let cluster: TestCluster;
   let port: number;

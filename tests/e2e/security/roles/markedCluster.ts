@@ -10,7 +10,8 @@ import { provideDebian } from "../../../support/newerDebian.ts";
 export const schemas = { app: "public", etl: "etl" } as const;
 type Author = keyof typeof schemas;
 
-export const versions = (process.env.TEST_POSTGRES ?? "17").split(",").map(Number);
+export const versionsOr = (fallback: number): number[] =>
+  process.env.TEST_POSTGRES?.split(",").map(Number) ?? [fallback];
 
 export const readMarkers = (file: string, author: Author) =>
   readFileSync(new URL(file, import.meta.url), "utf8").replaceAll("OWN", schemas[author]);

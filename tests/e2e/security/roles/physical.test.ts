@@ -6,9 +6,9 @@ import { findStatementsView } from "../../../../src/postgres/statStatements.ts";
 import { projectDir } from "../../../../src/util/project.ts";
 import { freePorts, type TestCluster } from "../../../support/cluster.ts";
 import { query } from "../../../support/query.ts";
-import { MarkedCluster, readMarkers, versions } from "./markedCluster.ts";
+import { MarkedCluster, readMarkers, versionsOr } from "./markedCluster.ts";
 
-describe.each(versions)("no role's code gets further rights (PostgreSQL %i)", (postgres) => {
+describe.each(versionsOr(18))("no role's code gets further rights (PostgreSQL %i)", (postgres) => {
   let marked: MarkedCluster;
   let cluster: TestCluster;
 
