@@ -86,9 +86,10 @@ create or replace function postgres_cluster.row_privileges(target regclass) retu
     union all select unnest(array['select', 'insert', 'update', 'delete']), 'table', target::text) needed
 $$;
 
--- The table's owner, or a new delegate if the owner cannot reach all rows or is a superuser.
+-- The table's owner, or a new delegate if the owner cannot reach all rows or is a superuser. Under a caller's `enable_seqscan = off`,
+-- PostgreSQL 17 would spend most of a second on JIT compilation here.
 create or replace function postgres_cluster.role_for(target regclass, out role regrole, out is_delegate bool)
-  language plpgsql set search_path = pg_catalog, pg_temp as $$
+  language plpgsql set search_path = pg_catalog, pg_temp set jit = off as $$
 declare privileges jsonb := postgres_cluster.row_privileges(target);
 begin
   select relowner, rolsuper or relrowsecurity and relforcerowsecurity and not rolbypassrls into strict role, is_delegate
