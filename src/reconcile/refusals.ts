@@ -1,6 +1,7 @@
 import { recordedData } from "../cluster/dataRecord.ts";
 import { type Deployment, editGuard, type Guards, pass, refuse, refuseIf } from "../cluster/guard.ts";
 import { findRenameConflict } from "../cluster/nodes/databaseRename.ts";
+import { checkKeptVolumes } from "../cluster/nodes/keptVolumes.ts";
 import { findMemoryShortage } from "../cluster/nodes/memory.ts";
 import { checkUnvalidatedSettings } from "../cluster/nodes/pendingRestart.ts";
 import { refuseStalledUpdate } from "../cluster/nodes/unfinishedUpdate.ts";
@@ -47,6 +48,9 @@ export const clusterGuards: Guards = {
       if (!changes.list.some(({ cost }) => cost === "rename")) return pass();
       return refuseIf(await findRenameConflict(applied.spec.database, plan, connections));
     }),
+    editGuard("whether a new node has the volume of an earlier one", async ({ applied, plan }) =>
+      refuseIf(await checkKeptVolumes(applied.plan, plan)),
+    ),
     editGuard("whether there is disk space for the new nodes", async ({ applied, plan }) => {
       const shortage = await findDiskShortage(applied.plan, plan);
       return refuseIf(shortage && `There is ${shortage}.`);

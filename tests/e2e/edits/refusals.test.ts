@@ -1,3 +1,5 @@
+import { mkdtempSync, readdirSync } from "node:fs";
+import { join } from "node:path";
 import pg from "pg";
 import { expect, test } from "vitest";
 import { startCluster, TestCluster } from "../../support/cluster.ts";
@@ -72,4 +74,20 @@ test("buffers that exceed the host's memory are refused alike by `preview`, `up`
   await expect(cluster.up()).rejects.toThrow(refusal);
   await expect(cluster.pulumi("up", "--yes", "--skip-preview")).rejects.toThrow(refusal);
   expect(await cluster.container("pg-1").inspect()).toBeUndefined();
+});
+
+test("a removed node that returns with another `storage` is refused until its old volume is gone", async () => {
+  const nodes = [{ name: "pg-1" }, { name: "pg-2" }];
+  await using cluster = await startCluster("async", { nodes, backups: { enabled: false } });
+  cluster.configure({ nodes: [nodes[0]] });
+  await cluster.up();
+  const folder = mkdtempSync(join(cluster.directory, "disk-"));
+  cluster.configure({ nodes: [nodes[0], { name: "pg-2", storage: { folder } }] });
+  await expect(cluster.pulumi("up", "--yes", "--skip-preview")).rejects.toThrow(
+    /an earlier pg-2.*Nothing was changed/s,
+  );
+  await cluster.paste(/docker volume rm .*/.exec((await cluster.try("preview")).stdout)![0]);
+  await cluster.up();
+  expect(readdirSync(folder)).toEqual([`${cluster.name}-pg-2-data`]);
+  expect(await cluster.sql("pg-1", "select state from pg_stat_replication")).toEqual([{ state: "streaming" }]);
 });

@@ -53,6 +53,8 @@ const withArchive = (stdout: string) => ({
 });
 const renamed = { edit: { database: "store" } };
 const secondNode = { nodes: [{ name: "pg-a" }, { name: "pg-b" }] };
+const keptVolume = { "GET /volumes/shop-pg-b-data": { Name: "shop-pg-b-data" } };
+const inFolder = { nodes: [{ name: "pg-a" }, { name: "pg-b", storage: { folder: "/mnt/pg" } }] };
 const newPasswords = { edit: { rotation: { passwords: 2 } } };
 const backupsMoved = { applied: threeHosts, edit: { backups: { host: "a" } } };
 const halfUpdated = { applied: secondNode, answers: { ...running("pg-a", "old"), ...running("pg-b", "image") } };
@@ -221,6 +223,17 @@ testGuards(
         /^refuse.*empty database/,
       ],
       ["no primary", { ...renamed, ...noPrimary }, unknown],
+    ],
+    "whether a new node has the volume of an earlier one": [
+      ["no volume", { edit: inFolder }, passes],
+      ["the same storage", { edit: secondNode, answers: keptVolume }, passes],
+      ["another storage", { edit: inFolder, answers: keptVolume }, /^refuse.*volume rm shop-pg-b-data/s],
+      [
+        "the node already runs on it",
+        { edit: inFolder, answers: { ...keptVolume, ...running("pg-b", "image") } },
+        /^refuse(?!.*volume rm).*unfinished/s,
+      ],
+      ["a failing Engine", { edit: inFolder, missing: "engine" }, unknown],
     ],
     "whether there is disk space for the new nodes": [
       ["no new node", { answers: { "GET /volumes": { Volumes: [{ Name: "shop-pg-a-data" }] } } }, passes],
