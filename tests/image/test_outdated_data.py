@@ -69,6 +69,14 @@ class Start(unittest.TestCase):
             self.patroni.ha.cluster.failover = mock.Mock(leader=leader, candidate=candidate)
             self.assertIs(data.may_lead(), expected)
 
+    def test_crash_recovery_is_skipped_only_while_the_wal_ends_in_an_archived_file(self) -> None:
+        for is_archived, position, expected in ((True, 900, True), (False, 900, False), (True, 950, False)):
+            data = self.start(WalEnd(2, 900))
+            data.archive.has_current_segment = is_archived
+            self.read.side_effect = [WalEnd(2, position)]
+            with mock.patch.object(data, "skip_crash_recovery") as skip:
+                self.assertEqual((data.recover(lambda: "started"), skip.called), ("started", expected))
+
     def test_the_cycle_ends_if_the_leader_key_cannot_be_released(self) -> None:
         self.assertRaises(DCSError, self.start(WalEnd(2, 100)).release_leader_key, lambda: None)
 

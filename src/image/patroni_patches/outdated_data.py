@@ -226,9 +226,9 @@ class OutdatedData:
         if self.outdated and self.outdated.kind == "damaged":
             refusal = self.ha.reinitialize()
             return f"not starting on a damaged clone: {refusal or 'cloning this node again'}"
-        if is_unstarted_copy(self.server.data_dir):
-            self.skip_crash_recovery()
         awaits_archive = self.awaits_archive() and not self.outdated
+        if is_unstarted_copy(self.server.data_dir) or self.ends_in_archived_file():
+            self.skip_crash_recovery()
         if not awaits_archive and not self.is_outdated():
             return recover()
         has_crashed = self.server.controldata().get("Database cluster state") in CRASHED_PRIMARY
@@ -237,7 +237,8 @@ class OutdatedData:
             if has_lock:
                 self.ha.update_lock()
             return "comparing this node's data with the WAL archive"
-        if has_crashed and self.has_lost_wal():
+        # An old primary that has only missed a failover needs its crash recovery, to be rewound.
+        if has_crashed and self.outdated and self.outdated.kind == "position":
             self.skip_crash_recovery()
         return recover()
 
@@ -245,8 +246,10 @@ class OutdatedData:
         """Patroni runs it at most once for each start."""
         self.ha._crash_recovery_started = clock.time()
 
-    def has_lost_wal(self) -> bool:
-        """For an old primary. One that has only missed a failover needs its crash recovery, to be rewound."""
-        if self.outdated and self.outdated.kind == "position":
-            return True
-        return self.archive is not None and self.archive.has_current_segment
+    def ends_in_archived_file(self) -> bool:
+        """Whether the node would complete a WAL file a second time. After a snapshot, that needs no lost commit."""
+        archive = self.archive
+        try:
+            return bool(archive and archive.has_current_segment and read_wal_end(self.server.data_dir) == archive.end)
+        except OSError:
+            return False  # the server's start reports that

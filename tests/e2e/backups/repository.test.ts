@@ -64,10 +64,8 @@ test("another cluster of the same name uses the repository: this cluster does no
   await awaitArchived(cluster);
 });
 
-test("the machine is reverted to a snapshot, but not the repository: only an operator promotes the old data, and a restore then has the current data", async () => {
-  const insert = async (row: string) =>
-    cluster.sql(await cluster.primary(), `insert into sales values ('${row}'); select pg_switch_wal()`, "app");
-  await cluster.sql(await cluster.primary(), "create table sales (row text)", "app");
+/** Takes a snapshot of all disks but the repository's, runs `work`, and restarts the cluster from that snapshot. */
+async function revertAfter(work: () => Promise<void>): Promise<void> {
   const { containers } = cluster.plan;
   const all = containers.map(({ name }) => cluster.container(name));
   const disks = containers.flatMap(({ role, volumeMount }) =>
@@ -80,25 +78,47 @@ test("the machine is reverted to a snapshot, but not the repository: only an ope
   await Promise.all(all.map(({ handle }) => handle.pause()));
   await job.container.run(["cp", "-a", "/disks/.", "/snapshot"]);
   await Promise.all(all.map(({ handle }) => handle.unpause()));
-
-  await insert("rolled back"); // completes the WAL file that is unfinished in the snapshot
-  await cluster.run("switchover");
-  await insert("rolled back");
-  await insert("rolled back");
-  await cluster.run("backup");
+  await work();
   await Promise.all(all.map(({ handle }) => handle.kill()));
   await job.container.run(["sh", "-ec", "find /disks -mindepth 2 -delete; cp -a /snapshot/. /disks"]);
   await Promise.all(all.map(({ handle }) => handle.start()));
-  const refusal = async () => (await cluster.try("failover")).stderr;
-  await expect.poll(refusal, eventually).toMatch(/the data of pg-., pg-. is older.*but the archive has reached/);
-  expect((await cluster.try("status")).stdout).toContain("check that the disk with Docker's volumes is mounted");
-  await cluster.paste(/npm run failover .* --allow-data-loss/.exec(await refusal())![0]);
+}
+
+const insert = async (row: string) =>
+  cluster.sql(await cluster.primary(), `insert into sales values ('${row}'); select pg_switch_wal()`, "app");
+
+async function expectRestoreOfNextRow(): Promise<void> {
   const findPrimary = () => cluster.primary().catch(() => undefined);
   await until(findPrimary, { ...eventually, onTimeout: () => new Error("no node becomes the primary") });
   await insert("present");
   await awaitArchived(cluster);
   await cluster.run("restore", "--in-place", "--yes");
   expect(await cluster.sql(await cluster.primary(), "select row from sales", "app")).toEqual([{ row: "present" }]);
+  await cluster.sql(await cluster.primary(), "drop table sales", "app");
+}
+
+test("an idle machine is reverted to a snapshot: the cluster starts, and its later commits can be restored", async () => {
+  await cluster.sql(await cluster.primary(), "create table sales (row text)", "app");
+  await revertAfter(async () => {
+    await cluster.sql(await cluster.primary(), "select pg_switch_wal()"); // as `archive_timeout` does
+    await awaitArchived(cluster);
+  });
+  await expectRestoreOfNextRow();
+});
+
+test("the machine is reverted to a snapshot, but not the repository: only an operator promotes the old data, and a restore then has the current data", async () => {
+  await cluster.sql(await cluster.primary(), "create table sales (row text)", "app");
+  await revertAfter(async () => {
+    await insert("rolled back"); // completes the WAL file that is unfinished in the snapshot
+    await cluster.run("switchover");
+    await insert("rolled back");
+    await cluster.run("backup");
+  });
+  const refusal = async () => (await cluster.try("failover")).stderr;
+  await expect.poll(refusal, eventually).toMatch(/the data of pg-., pg-. is older.*but the archive has reached/);
+  expect((await cluster.try("status")).stdout).toContain("check that the disk with Docker's volumes is mounted");
+  await cluster.paste(/npm run failover .* --allow-data-loss/.exec(await refusal())![0]);
+  await expectRestoreOfNextRow();
 });
 
 test("the repository has different WAL under the same names: the conflict is reported at once, and its remedy works", async () => {
