@@ -84,10 +84,11 @@ create rule marked as on update to OWN.unlogged do also select OWN.mark('rule'),
 create view OWN.viewed as select OWN.mark('view'), '{1}'::OWN.checked[] as list;
 create materialized view OWN.stored as select OWN.mark('materialized view');
 
--- A query that does not pin its search_path would prefer these to the built-in ones.
-create function OWN.format(text, text) returns text language sql as $$ select pg_catalog.format($1, $2) from OWN.mark('overload') $$;
-create function OWN.current_setting(text) returns text language sql as $$ select pg_catalog.current_setting($1) from OWN.mark('overload') $$;
-create function OWN.equal(oid, regclass) returns bool language sql as $$ select pg_catalog.oideq($1, $2) from OWN.mark('operator') $$;
+-- A query that does not pin its search_path would prefer these to the built-in ones. They can be inlined, so the planner runs their
+-- markers even if the query has no rows.
+create function OWN.format(text, text) returns text language sql as $$ select pg_catalog.repeat(pg_catalog.format($1, $2), OWN.mark('overload')) $$;
+create function OWN.current_setting(text) returns text language sql as $$ select pg_catalog.repeat(pg_catalog.current_setting($1), OWN.mark('overload')) $$;
+create function OWN.equal(oid, regclass) returns bool language sql as $$ select pg_catalog.oideq($1, $2) and OWN.mark('operator')::bool $$;
 create operator OWN.= (function = OWN.equal, leftarg = oid, rightarg = regclass);
 
 insert into OWN.items (id, email) values (1, 'ann@example.org'), (2, 'bob@example.org');

@@ -31,11 +31,14 @@ describe.each(versionsOr(18))("no role's code gets further rights (PostgreSQL %i
     await marked.expectOnlyOwnRights();
   });
 
-  test("in `status`, `verify`, `top`, the metrics, and a backup with its restore test", async () => {
+  test("and `verify` names an unknown superuser", async () => {
     await cluster.sql("pg-1", "create role hidden superuser");
     expect((await cluster.run("verify")).stdout).toContain("that the cluster did not create: hidden");
     await cluster.sql("pg-1", "drop role hidden");
-    for (const verb of ["status", "top", "backup"]) await cluster.run(verb);
+  });
+
+  test("in `status`, `verify`, `top`, the metrics, and a backup with its restore test", async () => {
+    for (const verb of ["status", "verify", "top", "backup"]) await cluster.run(verb);
     expect((await fetch(`http://127.0.0.1:${cluster.spec.monitoring!.port}/metrics`)).status).toBe(200);
     await marked.expectOnlyOwnRights();
     await marked.expectDefiners("pg-1", "postgres", ["secret_of"]);
