@@ -2,7 +2,8 @@ import { mkdtempSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import pg from "pg";
 import { expect, test } from "vitest";
-import { startCluster, TestCluster } from "../../support/cluster.ts";
+import { freePorts, startCluster, TestCluster } from "../../support/cluster.ts";
+import { LogicalStack } from "../../support/logical.ts";
 import { follow } from "../../support/remedies.ts";
 import { until } from "../../support/until.ts";
 
@@ -90,4 +91,26 @@ test("a removed node that returns with another `storage` is refused until its ol
   await cluster.up();
   expect(readdirSync(folder)).toEqual([`${cluster.name}-pg-2-data`]);
   expect(await cluster.sql("pg-1", "select state from pg_stat_replication")).toEqual([{ state: "streaming" }]);
+});
+
+test("a removed standby and a removed subscriber cannot return in each other's role with their old volumes", async () => {
+  await using stack = await LogicalStack.start({ standby: true });
+  const { cluster } = stack;
+  const remaining = [{ name: "pg-1" }, { name: "pg-4", follows: "pg-1" }];
+  cluster.configure({ nodes: remaining });
+  await cluster.up();
+  cluster.configure({
+    nodes: [...remaining, { name: "pg-2", follows: "pg-1" }, { name: "pg-3", port: await freePorts() }],
+  });
+  for (const earlier of ["pg-2, which was a subscriber", "pg-3, which was a member of the Patroni cluster pg-1"]) {
+    const refusal = await stack.refused();
+    expect(refusal).toContain(earlier);
+    await cluster.paste(/docker volume rm .*/.exec(refusal)![0]);
+  }
+  await cluster.up();
+  await stack.onPublisher("insert into users (name, email) values ('a', 'a')");
+  for (const node of ["pg-2", "pg-3"])
+    await expect
+      .poll(() => cluster.sql(node, "select name from users", "app"), { timeout: 30_000 })
+      .toEqual([{ name: "a" }]);
 });

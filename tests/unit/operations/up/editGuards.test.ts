@@ -231,7 +231,7 @@ testGuards(
       [
         "the node already runs on it",
         { edit: inFolder, answers: { ...keptVolume, ...running("pg-b", "image") } },
-        /^refuse(?!.*volume rm).*unfinished/s,
+        /^refuse(?!.*volume rm).*uses that volume already/s,
       ],
       ["a failing Engine", { edit: inFolder, missing: "engine" }, unknown],
     ],
