@@ -3,6 +3,7 @@ import { type Deployment, editGuard, type Guards, pass, refuse, refuseIf } from 
 import { findRenameConflict } from "../cluster/nodes/databaseRename.ts";
 import { checkKeptVolumes } from "../cluster/nodes/keptVolumes.ts";
 import { findMemoryShortage } from "../cluster/nodes/memory.ts";
+import { checkNodeStays } from "../cluster/nodes/movedNodes.ts";
 import { checkUnvalidatedSettings } from "../cluster/nodes/pendingRestart.ts";
 import { refuseStalledUpdate } from "../cluster/nodes/unfinishedUpdate.ts";
 import { findDataLoss, findDiskShortage } from "../cluster/nodes/volumes.ts";
@@ -39,6 +40,9 @@ export const clusterGuards: Guards = {
   edit: [
     editGuard("whether containers can move to other hosts", async ({ applied, plan }) =>
       refuseIf(await checkMovedContainers(applied.plan, plan)),
+    ),
+    editGuard("whether a node with the data stays on its host", async ({ applied, plan, isAfterRestore }) =>
+      isAfterRestore ? pass() : refuseIf(await checkNodeStays(applied.plan, plan)),
     ),
     editGuard("whether the nodes would start again with their settings", checkUnvalidatedSettings),
     editGuard("whether the last rolling update has stalled", async ({ plan, image }) =>

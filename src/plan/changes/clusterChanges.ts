@@ -50,7 +50,12 @@ export function containerChanges(old: ClusterSpec, spec: ClusterSpec, name: stri
   return [
     ...change("refused", versions, [name], versionChangeWarning),
     ...change("refused", folders, [name], howToMoveData),
-    ...change("clone", moved, [name], `its old data volume stays on host ${before.host}`),
+    ...change(
+      "clone",
+      moved,
+      [name],
+      `its old data volume stays on host ${before.host}${before.port ? ", with its local tables: a subscriber starts empty, and copies the published ones again" : ""}`,
+    ),
     ...change("replace", difference("shmSize", formatSize(was.shmSize), formatSize(is.shmSize)), [name]),
     ...change("inPlace", difference("memory", formatSize(was.memory), formatSize(is.memory)), [name]),
     ...change("inPlace", difference("cpus", was.cpus, is.cpus), [name]),

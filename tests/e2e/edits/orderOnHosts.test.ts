@@ -20,4 +20,19 @@ test("no commit is lost when the primary, or every node, gets other ports betwee
     expect([faults, edited.outcomes], edited.output).toEqual([[], ["applied"]]);
     expect(await cluster.primary()).toBe("z");
   }
+
+  // The last node with the data cannot move, but another one can.
+  for (const [moved, outcome] of [
+    [[{ name: "z", host: "h1" }], "refused"],
+    [
+      [
+        { name: "y", host: "h1" },
+        { name: "z", host: "h3" },
+      ],
+      "applied",
+    ],
+  ]) {
+    const faults = await edited.edit({ file: { ...edited.file, nodes: moved }, by: "pulumi" });
+    expect([faults, edited.outcomes], edited.output).toEqual([[], [outcome]]);
+  }
 });

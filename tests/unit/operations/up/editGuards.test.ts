@@ -57,6 +57,10 @@ const keptVolume = { "GET /volumes/shop-pg-b-data": { Name: "shop-pg-b-data" } }
 const inFolder = { nodes: [{ name: "pg-a" }, { name: "pg-b", storage: { folder: "/mnt/pg" } }] };
 const newPasswords = { edit: { rotation: { passwords: 2 } } };
 const backupsMoved = { applied: threeHosts, edit: { backups: { host: "a" } } };
+const withNodesOn = (...hosts: readonly string[]) => ({
+  applied: threeHosts,
+  edit: { nodes: hosts.map((host, index) => ({ name: ["pg-a", "pg-b"][index], host })) },
+});
 const halfUpdated = { applied: secondNode, answers: { ...running("pg-a", "old"), ...running("pg-b", "image") } };
 const loss = Promise.resolve([{ cost: "loss", nodes: ["pg-a"], text: "an unlogged table" }] as const);
 const preview = { isPreview: true };
@@ -189,6 +193,17 @@ testGuards(
         "the old host does not",
         { ...backupsMoved, down: ["c"], missing: "reading" },
         /^refuse.*cannot move away from host c/,
+      ],
+    ],
+    "whether a node with the data stays on its host": [
+      ["one of two moves", withNodesOn("a", "c"), passes],
+      ["both move", withNodesOn("b", "c"), /^refuse.*keep pg-a on host a/s],
+      ["the others are removed", withNodesOn("b"), /^refuse: pg-a would start empty/],
+      ["after a restore", { ...withNodesOn("b"), context: { isAfterRestore: true } }, passes],
+      [
+        "the host of the remaining one does not answer",
+        { ...withNodesOn("a", "c"), down: ["a"], missing: "reading" },
+        /^refuse: pg-b/,
       ],
     ],
     "whether the nodes would start again with their settings": [
