@@ -1,4 +1,8 @@
+import { mkdtempSync } from "node:fs";
+import { join } from "node:path";
 import { expect, test } from "vitest";
+import { containerPlanOf } from "../../../src/model/clusterPlan.ts";
+import { labels } from "../../../src/model/labels.ts";
 import { ClusterOnHosts } from "../../support/clusterOnHosts.ts";
 import { EditedCluster } from "./chains/editedCluster.ts";
 
@@ -34,5 +38,23 @@ test("no commit is lost when the primary, or every node, gets other ports betwee
   ]) {
     const faults = await edited.edit({ file: { ...edited.file, nodes: moved }, by: "pulumi" });
     expect([faults, edited.outcomes], edited.output).toEqual([[], [outcome]]);
+  }
+});
+
+test("both repositories move to other hosts, where their volumes have the stack's labels", async () => {
+  let folder = "";
+  const backupsOn = (host: string, second: string) => ({ backups: { host, second: { host: second, folder } } });
+  await using site = await ClusterOnHosts.start(3, 1, async (_, cluster) => {
+    folder = mkdtempSync(join(cluster.directory, "second-"));
+    cluster.configure({ mode: "async", ...backupsOn("h2", "h3") });
+  });
+  const { cluster } = site;
+  cluster.configure(backupsOn("h3", "h2"));
+  await cluster.pulumi("up", "--yes", "--skip-preview");
+  for (const name of ["backup", "backup-second"]) {
+    const container = cluster.container(name);
+    expect((await container.inspect())?.State.Running, name).toBe(true);
+    const volume = container.engine.getVolume(containerPlanOf(cluster.plan, name).volumeMount!.volume);
+    expect((await volume.inspect()).Labels, name).toMatchObject({ [labels.stack]: cluster.name });
   }
 });
