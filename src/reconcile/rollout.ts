@@ -1,13 +1,13 @@
-import { containerOf, findUnreachableHosts, withoutUnreachableNodes } from "../docker/clusterContainers.ts";
+import { containerOf, withoutUnreachableNodes } from "../docker/clusterContainers.ts";
 import { findHost } from "../model/addresses.ts";
 import type { Declared } from "../model/change.ts";
 import type { ClusterPlan, ContainerPlan } from "../model/clusterPlan.ts";
 import { allContainers } from "../model/clusterPlan.ts";
 import { onSameSite } from "../model/sites.ts";
 import { findReplacements } from "../plan/containerShapes.ts";
-import { stackLabels } from "../pulumi/ownership.ts";
 import type { DeployedContainer } from "./deployedContainers.ts";
 import { readDeployedContainers, stopDeployed } from "./deployedContainers.ts";
+import { createMovedVolumes } from "./movedVolumes.ts";
 import { awaitPromotion } from "./orderedStop.ts";
 import { prepareNodeStop } from "./prepareNodeStop.ts";
 import { prepareNodes } from "./prepareNodes.ts";
@@ -108,17 +108,4 @@ async function findNodesOnRemovedHosts(
     .filter(({ name }) => plan.nodes.some((each) => each.name === name) && !found.some((each) => each.name === name));
   if (moving.length === 0) return [];
   return (await readDeployedContainers(applied)).filter(({ name }) => moving.some((each) => each.name === name));
-}
-
-/**
- * Pulumi does not create a volume again when only its provider changes. Docker would create one for the moved container, but
- * without the labels that mark it as the stack's. A volume in `storage.folder` is provided by components/volumes.ts.
- */
-async function createMovedVolumes(applied: ClusterPlan, plan: ClusterPlan): Promise<void> {
-  for (const { name, host, volumeMount } of plan.containers) {
-    const hasMoved = applied.containers.some((old) => old.name === name && old.host !== host);
-    const isInFolder = plan.nodes.some((node) => node.name === name && node.dataFolder);
-    if (!volumeMount || !hasMoved || isInFolder || (await findUnreachableHosts(plan)).has(host)) continue;
-    await containerOf(plan, name).engine.createVolume({ Name: volumeMount.volume, Labels: stackLabels(plan.stack) });
-  }
 }
