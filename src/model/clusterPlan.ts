@@ -171,6 +171,12 @@ export const containersWithRole = (
   role: string,
 ): readonly ContainerPlan[] => containers.filter((each) => each.role === role);
 
+/** The name of the arbiter on the same host as a container. */
+export function arbiterOf(plan: Pick<ClusterPlan, "containers">, name: string): string {
+  const { host } = containerPlanOf(plan, name);
+  return containersWithRole(plan, "arbiter").find((each) => each.host === host)!.name;
+}
+
 /**
  * The Docker name of a container. Also works for a node that is no longer declared: such a node exists, and may even be
  * the primary, until `up` has removed it.

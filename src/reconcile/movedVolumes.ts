@@ -1,7 +1,7 @@
 import { containerOf, findUnreachableHosts } from "../docker/clusterContainers.ts";
 import { JobContainer } from "../docker/job.ts";
 import type { ClusterPlan } from "../model/clusterPlan.ts";
-import { containerPlanOf, containersWithRole, repositoryContainers } from "../model/clusterPlan.ts";
+import { arbiterOf, containerPlanOf, repositoryContainers } from "../model/clusterPlan.ts";
 import { paths } from "../model/paths.ts";
 import { stackLabels } from "../pulumi/ownership.ts";
 
@@ -26,8 +26,8 @@ export async function createMovedVolumes(applied: ClusterPlan, plan: ClusterPlan
 async function copyBackupIdentity(applied: ClusterPlan, plan: ClusterPlan, name: string): Promise<void> {
   if ((await findUnreachableHosts(applied)).has(containerPlanOf(applied, name).host)) return;
   const file = `${paths.backups}/identity`;
-  const { host, volumeMount } = containerPlanOf(plan, name);
-  const arbiter = containerOf(plan, containersWithRole(plan, "arbiter").find((each) => each.host === host)!.name);
+  const { volumeMount } = containerPlanOf(plan, name);
+  const arbiter = containerOf(plan, arbiterOf(plan, name));
   const [identity, info] = await Promise.all([containerOf(applied, name).readFile(file), arbiter.inspect()]);
   if (!identity || !info) return;
   const volumes = { [paths.backups]: volumeMount!.volume };

@@ -1,7 +1,7 @@
 import { containerOf, withoutUnreachableNodes } from "../../docker/clusterContainers.ts";
 import { ignoreNotFound } from "../../docker/container.ts";
 import type { ClusterPlan, NodePlan } from "../../model/clusterPlan.ts";
-import { containersWithRole } from "../../model/clusterPlan.ts";
+import { arbiterOf } from "../../model/clusterPlan.ts";
 import { labels } from "../../model/labels.ts";
 import { howToMoveData } from "./dataFolder.ts";
 import { ignoreMissingFolder, openData } from "./dataVolumeState.ts";
@@ -51,10 +51,10 @@ async function checkKeptVolume(plan: ClusterPlan, node: NodePlan): Promise<strin
 /** Patroni writes its scope to `cluster_name`. Undefined if the volume has no data, or its host has no container of the cluster yet. */
 async function readScopeOfData(
   plan: ClusterPlan,
-  { host, volumeMount: { volume } }: NodePlan,
+  { name, volumeMount: { volume } }: NodePlan,
   folder: string | undefined,
 ): Promise<string | undefined> {
-  const arbiter = containerOf(plan, containersWithRole(plan, "arbiter").find((each) => each.host === host)!.name);
+  const arbiter = containerOf(plan, arbiterOf(plan, name));
   const info = await arbiter.inspect();
   if (!info) return undefined;
   await using job = await openData(plan.stack, arbiter, { info, volume, folder }).catch(ignoreMissingFolder);

@@ -1,4 +1,5 @@
 import {
+  arbiterOf,
   type ClusterPlan,
   type ContainerPlan,
   containerPlanOf,
@@ -25,8 +26,6 @@ import { logsCommand } from "../../util/commandLine.ts";
 export function examineArbiter({ plan, arbiter, containers }: Evidence): Finding[] {
   // The container check reports an arbiter that does not respond.
   if ("noAnswer" in arbiter) return [];
-  const arbiters = containersWithRole(plan, "arbiter");
-  const arbiterOf = (node: string) => arbiters.find(({ host }) => host === containerPlanOf(plan, node).host)!.name;
   const etcd = examineEtcd(plan, arbiter);
   const running = plan.nodes.filter(({ name }) => containers[name]?.state === "running").map(({ name }) => name);
   const partition = examineNetwork(arbiter, running);
@@ -35,10 +34,13 @@ export function examineArbiter({ plan, arbiter, containers }: Evidence): Finding
     const fault = (detail: string, container: string) =>
       needing(
         fail("sentinel", detail, dockerCommand(plan, "restart", container), node),
-        `container ${arbiterOf(node)}`,
+        `container ${arbiterOf(plan, node)}`,
       );
     if (!arbiter.watched.includes(node))
-      return fault("the sentinel is not monitoring this node; failover would wait for the 20 s lease", arbiterOf(node));
+      return fault(
+        "the sentinel is not monitoring this node; failover would wait for the 20 s lease",
+        arbiterOf(plan, node),
+      );
     if (arbiter.alive.includes(node)) return pass("sentinel", "monitored", node);
     return fault("the node does not hold its liveness lock, which the sentinel uses to detect a crash", node);
   });
