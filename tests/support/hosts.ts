@@ -164,6 +164,21 @@ export class Hosts implements Disposable {
     this.kill(host);
   }
 
+  /** Until its next boot, gives a running host an empty folder of its own at `path`. All other paths are this machine's. */
+  mountOwnFolder(host: number, path: string): void {
+    const source = mkdtempSync(join(this.folder, `${host}.folder-`));
+    const namespaces = `/proc/${this.first.get(host)}/ns`;
+    run(
+      "nsenter",
+      `--mount=${namespaces}/mnt`,
+      `--pid=${namespaces}/pid_for_children`,
+      "mount",
+      "--bind",
+      source,
+      path,
+    );
+  }
+
   /** The host must be powered off. */
   replaceDisk(host: number): void {
     rmSync(this.disk(host));

@@ -8,6 +8,7 @@ import { EditGenerator } from "../../../support/edits/generator.ts";
 import type { Mapping } from "../../../support/edits/paths.ts";
 import type { Random } from "../../../support/edits/random.ts";
 import { folderNames, schemaFiles } from "../../../support/edits/values.ts";
+import type { Hosts } from "../../../support/hosts.ts";
 import { provideDebian } from "../../../support/newerDebian.ts";
 
 export interface Topology {
@@ -31,11 +32,13 @@ export async function deployFirstFile(
   cleanup: AsyncDisposableStack,
 ) {
   await provideDebian(postgres);
-  const prepare = async (cluster: TestCluster) => {
+  const prepare = async (cluster: TestCluster, simulated?: Hosts) => {
     if (process.env.TEST_REVISION) checkOut(cluster, process.env.TEST_REVISION);
     writeSchemaFiles(cluster);
     const folder = mkdtempSync(join(cluster.directory, "folders-"));
     createFolders(folder);
+    // Otherwise a node that moves would find its old data on the new host.
+    for (let host = 1; host <= hosts; host++) simulated?.mountOwnFolder(host, join(folder, "data"));
     const declaredHosts = hosts > 1 ? cluster.spec.hosts : [];
     // Only simulated hosts are sure to have the lowest and the highest port free.
     const pairs =
@@ -58,6 +61,10 @@ export async function deployFirstFile(
     return prepared;
   }
   const prepared = Promise.withResolvers<Awaited<ReturnType<typeof prepare>>>();
-  cleanup.use(await ClusterOnHosts.start(hosts, hosts, (_, cluster) => prepare(cluster).then(prepared.resolve)));
+  cleanup.use(
+    await ClusterOnHosts.start(hosts, hosts, (simulated, cluster) =>
+      prepare(cluster, simulated).then(prepared.resolve),
+    ),
+  );
   return prepared.promise;
 }
