@@ -1,5 +1,7 @@
 import type { Deployment } from "../cluster/guard.ts";
 import { previewTakeOver } from "../compat/takeOver.ts";
+import { containerOf } from "../docker/clusterContainers.ts";
+import { ignoreUnreachableHost } from "../docker/container.ts";
 import { skipDrainedHosts } from "../features/drain/preflight.ts";
 import { describePackageUpdates } from "../health/checks/packages.ts";
 import { withAddedChanges } from "../model/change.ts";
@@ -131,7 +133,20 @@ async function previewChanges({ stack, format, diff, rest }: PreviewOptions): Pr
     ...(note && { note }),
     refusal: checked.objection?.text ?? explainUnexpectedReplacements(plan, allEdits, steps, resources),
   };
-  return print([review], format);
+  const isUnchecked = checked.objection?.result === "unknown" && !isRefused({ ...review, refusal: undefined });
+  return print([isUnchecked ? await withStoppedContainers(review, plan) : review], format);
+}
+
+/** `up` starts stopped containers before its checks, so a check that cannot run in a preview may pass there. */
+async function withStoppedContainers(review: Review, plan: ClusterPlan): Promise<Review> {
+  const names = plan.containers.map(async ({ name }) => {
+    const info = await containerOf(plan, name).inspect().catch(ignoreUnreachableHost);
+    return info && info.State.Status !== "running" ? [name] : [];
+  });
+  const stopped = (await Promise.all(names)).flat();
+  if (stopped.length === 0) return review;
+  const outlook = `\`${commandLine("up")} --stack ${plan.stack}\` starts them, checks again, and may then apply the edit.`;
+  return { ...review, stopped, refusal: `${outlook} Until then:\n${review.refusal}` };
 }
 
 /**

@@ -13,6 +13,8 @@ export interface Review {
   readonly texts: readonly ChangedText[];
   /** Why `up` would refuse the edit, if the reason is not among `changes`. */
   readonly refusal?: string | undefined;
+  /** Set if `refusal` is a check that could not run while these containers are stopped. */
+  readonly stopped?: readonly string[];
   /** Replaces the headline, for example if there is nothing to compare with. */
   readonly note?: string;
 }
@@ -47,7 +49,8 @@ const countNodes = (nodes: number) => (nodes === 1 ? "1 node" : `${nodes} nodes`
 
 /** Summarizes a review in one line: `rolling restart of 3 nodes, writes pause for about 1 s`. */
 export function headline(review: Review): string {
-  const { nodes, changes, texts, note } = review;
+  const { nodes, changes, texts, note, stopped } = review;
+  if (stopped) return `not checked, because containers are stopped: ${stopped.join(", ")}`;
   if (isRefused(review)) return (changes.list.length === 0 && note) || "`up` refuses this edit";
   if (note) return note;
   const phrases = (Object.keys(headlines) as Cost[]).flatMap((cost) => {

@@ -36,6 +36,18 @@ test("an index build that an edit interrupts is announced before, and reported a
   expect((await cluster.run("status")).stdout).not.toContain("invalid");
 });
 
+test("the preview of a stopped cluster does not say that `up` refuses an edit", async () => {
+  await using cluster = await startCluster("async", { nodes: [{ name: "pg-1" }], backups: { enabled: false } });
+  await cluster.container("pg-1").handle.stop();
+  cluster.configure({ slots: [{ name: "cdc" }] });
+  const { exitCode, stdout } = await cluster.try("preview");
+  expect(stdout).toContain("not checked, because containers are stopped: pg-1");
+  expect(stdout).not.toContain("refuses");
+  expect(exitCode).toBe(1);
+  await cluster.up();
+  expect(await cluster.sql("pg-1", "select from pg_replication_slots where slot_name = 'cdc'")).toHaveLength(1);
+});
+
 test("lost data is never replaced by an empty database", async () => {
   await using cluster = await startCluster("async", { nodes: [{ name: "pg-1" }] });
   await cluster.sql("pg-1", "create table orders as select 1 as id", "app");

@@ -108,10 +108,12 @@ export class EditedCluster {
     const isSettled = !this.outcomes.includes("interrupted");
     cluster.replaceConfig(run.file);
     const preview = await this.command(run, "preview");
-    if (preview.exitCode !== 0) return this.expectRefusal(run, preview, isSettled);
+    const isUnchecked = !isSettled && preview.stdout.includes("not checked, because containers are stopped");
+    if (preview.exitCode !== 0 && !isUnchecked) return this.expectRefusal(run, preview, isSettled);
     this.announcements.push(new Announcement(preview.stdout));
     const before = await listRunning(this.plan);
     const up = await this.command(run, "up");
+    if (isUnchecked && up.exitCode !== 0 && up.stderr.includes("Nothing was changed")) return "refused";
     if (up.exitCode !== 0 && !up.wasInterrupted)
       throw new Error("`up` has failed, although the preview had passed", { cause: up.stderr + up.stdout });
 
