@@ -1,6 +1,6 @@
 import type { Deployment } from "../cluster/guard.ts";
 import { previewTakeOver } from "../compat/takeOver.ts";
-import { containerOf } from "../docker/clusterContainers.ts";
+import { containerOf, findUnreachableHosts } from "../docker/clusterContainers.ts";
 import { ignoreUnreachableHost } from "../docker/container.ts";
 import { skipDrainedHosts } from "../features/drain/preflight.ts";
 import { describePackageUpdates } from "../health/checks/packages.ts";
@@ -139,7 +139,9 @@ async function previewChanges({ stack, format, diff, rest }: PreviewOptions): Pr
 
 /** `up` starts stopped containers before its checks, so a check that cannot run in a preview may pass there. */
 async function withStoppedContainers(review: Review, plan: ClusterPlan): Promise<Review> {
-  const names = plan.containers.map(async ({ name }) => {
+  const skipped = await findUnreachableHosts(plan); // includes the drained ones
+  const names = plan.containers.map(async ({ name, host }) => {
+    if (skipped.has(host)) return [];
     const info = await containerOf(plan, name).inspect().catch(ignoreUnreachableHost);
     return info && info.State.Status !== "running" ? [name] : [];
   });
