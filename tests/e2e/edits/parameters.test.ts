@@ -68,6 +68,7 @@ describe("parameters", () => {
     expect(stdout).toMatch(/PostgreSQL refuses[\s\S]*no_such_library/);
     expect(await setting("pg-1", "shared_preload_libraries")).toBe("");
     cluster.configure({ parameters: { max_connections: 90 } });
+    await cluster.up(); // the hooks run again after a failed edit, even if that edit is reverted
   });
 });
 
